@@ -1,9 +1,13 @@
-# VegaDB's tasks. `make` alone lists them; every target's one-line help is the text after `##`.
+# Build, lint, test and release tasks for VegaDB. Run `make` or `make help` to list them.
+#
+# The help text comes from this file. A line that starts with `##@` is a heading, the text after
+# `##` on a target's line describes the target, and the `##` lines below it add details.
 
 GO          ?= go
 STATICCHECK ?= honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK ?= golang.org/x/vuln/cmd/govulncheck@v1.11.0
-# Empty if files differ from the commit: a program then names itself by its checksum.
+# COMMIT is empty if the working tree has uncommitted changes. In that case, a binary identifies
+# itself by its checksum.
 COMMIT      := $(shell test -z "$$(git status --porcelain 2>/dev/null)" && git rev-parse --short=12 HEAD 2>/dev/null)
 STAMP       ?= -X github.com/prakashpandey/vegadb/internal/base/version.commit=$(COMMIT)
 PGO         ?= packaging/vega-server.pgo
@@ -30,36 +34,54 @@ COMPOSE     ?= $(CURDIR)/dist/compose
 PROGRAMS    ?= $(CURDIR)/dist/programs
 KUBE_TOOLS  ?= $(CURDIR)/dist/kube-tools
 ACTIONLINT  ?= $(CURDIR)/dist/actionlint
+BIOME       ?= $(CURDIR)/dist/biome-$(BIOME_VERSION)
+SHELLCHECK  ?= $(CURDIR)/dist/shellcheck-$(SHELLCHECK_VERSION)
 
-# go test succeeds if it finds no test. These commands fail then.
+# These versions are exact, because a new release can format code differently or add warnings.
+BIOME_VERSION      = 2.4.10
+SHELLCHECK_VERSION = 0.11.0
+
+# `go test` succeeds even if no test matches. These wrappers turn that case into a failure.
 REQUIRE_TESTS = scripts/require-tests.sh
 TEST          = $(REQUIRE_TESTS) $(GO) test
 
 INSTALLED  = $(DESTDIR)$(PREFIX)
 MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml grafana-dashboard.json)
 
-# Packages with goroutines that share memory; the race detector is slow, so it runs where it can find something.
+# The race detector is slow, so by default it runs only on packages whose goroutines share memory.
 RACE ?= ./client ./internal/engine ./internal/server ./internal/server/session ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
        ./internal/base/buffers ./internal/base/timerslack ./internal/base/vfs ./internal/node/recorder
 
-# Packages with files that only the simulator compiles. Without its build tag, most of package world would count as unused.
+# These packages contain files that are compiled only for the simulator, so the linters check them
+# with the simulator's build tag.
 SIMULATED = ./sim/... ./lab/... ./internal/cluster/raftgroup ./internal/cluster/statemachine
+
+SHELL_SCRIPTS = .ci/run $(shell find . -name '*.sh' -not -path './dist/*' -not -path '*/node_modules/*')
 
 .DEFAULT_GOAL := help
 
+##@ General
+
 .PHONY: help
-help: ## list the targets
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help: ## List the targets.
+	@echo 'Usage: make TARGET [VARIABLE=VALUE ...]'
+	@awk 'BEGIN {FS = ":.*## "} \
+		/^##@ / {printf "\n%s\n", substr($$0, 5)} \
+		/^[a-z0-9-]+:.*## / {printf "  %-18s %s\n", $$1, $$2} \
+		/^## / {printf "  %-18s   %s\n", "", substr($$0, 4)}' $(MAKEFILE_LIST)
+
+##@ Build and release
 
 .PHONY: build
-build: ## build vega-server, vega-client and vega-router into the current directory
+build: ## Build vega-server, vega-client and vega-router in the current directory.
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -pgo $(PGO) -o vega-server ./cmd/server
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -o vega-client ./cmd/client
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -o vega-router ./cmd/router
 
-# It does not depend on build, because root often has no Go.
+# install does not depend on build, because Go is often missing from root's PATH.
 .PHONY: install
-install: ## after build: copy the programs, systemd units and examples to PREFIX (/usr/local), below DESTDIR if that is set
+install: ## Install the binaries, systemd units and example files. Run `make build` first.
+## Options: PREFIX (default /usr/local), DESTDIR.
 	@test -f vega-server -a -f vega-client -a -f vega-router || { echo "run make build first"; exit 1; }
 	install -d "$(INSTALLED)/bin" "$(INSTALLED)/lib/systemd/system" "$(INSTALLED)/share/doc/vegadb/monitoring"
 	install -m 755 vega-server vega-client vega-router "$(INSTALLED)/bin"
@@ -67,13 +89,34 @@ install: ## after build: copy the programs, systemd units and examples to PREFIX
 	install -m 644 packaging/*.conf packaging/*.toml packaging/users.acl "$(INSTALLED)/share/doc/vegadb"
 	install -m 644 $(MONITORING) "$(INSTALLED)/share/doc/vegadb/monitoring"
 
-# Without the simulator's build tag, most of package world would count as unused. Target lint checks it.
-.PHONY: staticcheck
-staticcheck: ## staticcheck on the main module and its tests
-	$(GO) run $(STATICCHECK) -tags long $$($(GO) list ./... | grep -v '/sim/world$$')
+$(KUBE_TOOLS)/bin/helm:
+	micromamba create -y -q -p $(KUBE_TOOLS) -c conda-forge kubernetes-helm=4.2.0 kubernetes-client=1.34
+
+.PHONY: manifests
+manifests: $(KUBE_TOOLS)/bin/helm ## Generate packaging/kubernetes from the Helm chart. Requires micromamba.
+	PATH="$(KUBE_TOOLS)/bin:$$PATH" scripts/manifests.sh packaging/kubernetes
+
+# pprof is given the binary's relative path, so that the profile does not record the temporary
+# directory.
+.PHONY: pgo
+pgo: ## Record the CPU profile that is used to optimize vega-server (five minutes).
+	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
+	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
+	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 --libraries $(PROGRAMS) \
+		--rows resp-p1,resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,pipelined-writes,pipelined-reads,follower,guide-cluster && \
+	$(GO) -C "$$dir" tool pprof -proto -output $(abspath $(PGO)) vega-server "$$dir"/*.pprof
+
+.PHONY: release
+release: ## Write the archives, deb, rpm, Helm chart, SBOM and checksums to dist/release.
+## Use ARGS="--snapshot" to build any commit.
+## Requires micromamba, which installs GoReleaser.
+	./scripts/release.sh $(ARGS)
+
+##@ Lint and format
 
 .PHONY: lint
-lint: ## gofmt, vet, staticcheck, and a build for other systems
+lint: lint-web lint-shell ## Run gofmt, go vet, staticcheck, lint-web and lint-shell, and cross-compile
+## for macOS and Windows. Requires micromamba.
 	./scripts/format.sh
 	$(GO) vet ./...
 	$(GO) vet -tags invariants,mutants,long,memory,seaweedfs,scale ./...
@@ -86,34 +129,65 @@ lint: ## gofmt, vet, staticcheck, and a build for other systems
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...
 	GOOS=windows GOARCH=amd64 $(GO) build ./...
 
+# Package world is skipped because most of it appears unused without the simulator's build tag.
+# The lint target checks it with that tag.
+.PHONY: staticcheck
+staticcheck: ## Run staticcheck on the main module and its tests.
+	$(GO) run $(STATICCHECK) -tags long $$($(GO) list ./... | grep -v '/sim/world$$')
+
+$(BIOME)/bin/biome:
+	micromamba create -y -q -p $(BIOME) -c conda-forge biome=$(BIOME_VERSION)
+
+.PHONY: lint-web
+lint-web: $(BIOME)/bin/biome ## Check JavaScript and CSS formatting with Biome. Requires micromamba.
+	$(BIOME)/bin/biome format
+
+.PHONY: format-web
+format-web: $(BIOME)/bin/biome ## Format the JavaScript and CSS with Biome. Requires micromamba.
+	$(BIOME)/bin/biome format --write
+
+$(SHELLCHECK)/bin/shellcheck:
+	micromamba create -y -q -p $(SHELLCHECK) -c conda-forge shellcheck=$(SHELLCHECK_VERSION)
+
+.PHONY: lint-shell
+lint-shell: $(SHELLCHECK)/bin/shellcheck ## Check the shell scripts with ShellCheck. Requires micromamba.
+	@$(SHELLCHECK)/bin/shellcheck --external-sources --source-path=SCRIPTDIR $(SHELL_SCRIPTS)
+
 $(ACTIONLINT)/bin/actionlint:
 	micromamba create -y -q -p $(ACTIONLINT) -c conda-forge actionlint=1.7.12 shellcheck
 
 .PHONY: lint-workflows
-lint-workflows: $(ACTIONLINT)/bin/actionlint ## actionlint on the GitHub workflows (micromamba)
+lint-workflows: $(ACTIONLINT)/bin/actionlint ## Check the GitHub workflows with actionlint. Requires micromamba.
 	PATH="$(ACTIONLINT)/bin:$$PATH" actionlint
 
-$(KUBE_TOOLS)/bin/helm:
-	micromamba create -y -q -p $(KUBE_TOOLS) -c conda-forge kubernetes-helm=4.2.0 kubernetes-client=1.34
-
-.PHONY: manifests
-manifests: $(KUBE_TOOLS)/bin/helm ## generate packaging/kubernetes from the Helm chart (micromamba)
-	PATH="$(KUBE_TOOLS)/bin:$$PATH" scripts/manifests.sh packaging/kubernetes
-
 .PHONY: lint-chart
-lint-chart: $(KUBE_TOOLS)/bin/helm ## render the Helm chart with good and bad values, and check that packaging/kubernetes is current (micromamba)
+lint-chart: $(KUBE_TOOLS)/bin/helm ## Render the Helm chart with valid and invalid values, and check that
+## packaging/kubernetes is up to date. Requires micromamba.
 	PATH="$(KUBE_TOOLS)/bin:$$PATH" test/kubernetes/lint.sh
 
 .PHONY: vulncheck
-vulncheck: ## known vulnerabilities in Go and the dependencies (downloads Go's vulnerability database)
+vulncheck: ## Check Go and the dependencies for known vulnerabilities.
+## Downloads the Go vulnerability database.
 	$(GO) run $(GOVULNCHECK) ./...
 
+##@ Everyday tests
+
 .PHONY: test-integration
-test-integration: ## go test ./... and the tests of whole servers and programs (PACKAGES=./test/embedded RUN=Scan_)
+test-integration: ## Run the unit tests and the integration tests for servers and binaries.
+## Example: PACKAGES=./test/embedded RUN=Scan_
 	$(TEST) -tags integration $(if $(filter-out .,$(RUN)),-run '$(RUN)') $(ARGS) $(PACKAGES)
 
+.PHONY: test-race
+test-race: ## Run the most concurrent packages under the race detector.
+## Use RACE=./... for all packages. Requires a C compiler.
+	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -timeout 30m $(RACE)
+	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run LargeValues ./test/embedded
+	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run 'Writers|Copies|Remaining|AtOnce' ./internal/storage/store
+
 .PHONY: check
-check: lint test-race ## beside test-integration: lint, the race detector, assertions, the other modules, the simulator with 200 clusters; all with fixed seeds
+check: lint test-race ## Run lint, test-race, the tests with assertions, the other modules' tests
+## and 200 simulated clusters, all with fixed seeds.
+## Run it in addition to test-integration.
 	$(TEST) -tags invariants,long ./internal/storage/... ./internal/cluster/... ./internal/node
 	$(GO) -C bench test -count=1 ./...
 	$(GO) -C examples/opentelemetry test ./...
@@ -121,38 +195,66 @@ check: lint test-race ## beside test-integration: lint, the race detector, asser
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants -from 1"
 
 .PHONY: check-all
-# This test runs alone. On a busy machine a very large write is attempted several times, which it would count.
+# TIMED_TEST runs separately because it counts write attempts, and on a busy machine a very large
+# write is retried several times.
 check-all: TIMED_TEST := ManyKeys_DelayNoWrite
 check-all: export RAPID_SEED := $(or $(RAPID_SEED),$(shell date +%s))
-check-all: check test-packaging test-container test-browser ## before a release: check, packaging, the container image, browsers, the long form of the tests and the exercises, with fresh seeds
+check-all: check test-packaging test-container test-browser ## Run the pre-release checks with fresh seeds: check, test-packaging,
+## test-container, test-browser, the long tests and the exercises.
 	$(TEST) -count=1 -timeout 1h -tags long -skip '$(TIMED_TEST)' ./...
 	$(TEST) -count=1 -timeout 1h -tags long -run '$(TIMED_TEST)' ./test/embedded
 	$(GO) run ./sim/mutants/run $$(grep -oh 'mutants/run -v [a-z-]*' docs/tour.md lab/lessons/*.md | cut -d' ' -f3 | sort -u)
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants"
 
-.PHONY: test-race
-test-race: ## the packages with most concurrency under the race detector (needs a C compiler; RACE=./... for all)
-	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -timeout 30m $(RACE)
-	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run LargeValues ./test/embedded
-	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run 'Writers|Copies|Remaining|AtOnce' ./internal/storage/store
+##@ Simulation and fuzzing
+
+.PHONY: sim
+sim: ## Simulate SEEDS clusters, or simulate new clusters for TIME, in WORKERS
+## processes. A failure prints the command that replays it.
+	$(GO) run ./sim $(if $(SEEDS),-seeds $(SEEDS),-time $(TIME)) $(if $(WORKERS),-workers $(WORKERS)) $(ARGS)
+
+# sim-scale is omitted from the help because it takes minutes and uses up to 14 GiB of memory.
+# See docs/scaling.md.
+.PHONY: sim-scale
+sim-scale:
+	$(TEST) -count=1 -timeout 0 -v -tags simulator,scale -run '^TestScale_' ./sim/runner
+
+.PHONY: mutants
+mutants: ## Inject each known bug and check that its test fails.
+## Examples: ARGS="-v NAME", ARGS="-seeds 50", ARGS="-update-docs"
+	$(GO) run ./sim/mutants/run $(ARGS)
+
+.PHONY: fuzz
+fuzz: ## Run every fuzz target for TIME (default 30s).
+	./scripts/fuzz.sh $(TIME)
+
+##@ System tests
 
 .PHONY: test-cluster
-test-cluster: ## built servers under kills, cut networks and bad disks, TIME for each test (RUN=Undo_ TIME=2m SEED=1; RUN=Replicas_ ARGS="-scripts 100000"); Linux, root, iproute2
+test-cluster: ## Test real servers under crashes, network partitions and disk faults.
+## Each test runs for TIME. Requires Linux, root and iproute2.
+## Examples: RUN=Undo_ TIME=2m SEED=1, RUN=Replicas_ ARGS="-scripts 100000"
 	@for tool in ip mkfs.ext4 fsfreeze; do command -v $$tool >/dev/null || { echo "test-cluster needs $$tool (packages iproute2, e2fsprogs, util-linux)"; exit 1; }; done
 	VEGADB_TEST_REQUIRE=1 $(REQUIRE_TESTS) sh -c "\
 		$(GO) test -tags integration -count=1 -timeout 0 -v ./internal/testkit/clustertest ./test/processes -run '$(RUN)' && \
 		$(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test/faults -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)"
 
 .PHONY: test-memory
-test-memory: ## full servers in real cgroups: is any killed? (RUN=256MiB/three/hashes/split; ARGS="-sizes 4096"; Linux, root)
+test-memory: ## Fill servers in real cgroups and check that none is OOM-killed.
+## Examples: RUN=256MiB/three/hashes/split, ARGS="-sizes 4096"
+## Requires Linux and root.
 	$(TEST) -tags memory -count=1 -timeout 0 -v ./test/memory -run 'FullContainer_/$(RUN)' $(ARGS)
 
 .PHONY: test-large
-test-large: ## three nodes with 3 GiB each under load: restarts, a pause, a replacement, growth and a backup (ARGS="-container 512"; Linux, root, 18 GiB of memory, 60 GiB of disk)
+test-large: ## Restart, pause, replace, grow and back up three 3 GiB nodes under load.
+## Example: ARGS="-container 512"
+## Requires Linux, root, 18 GiB of memory and 60 GiB of disk space.
 	$(TEST) -tags memory -count=1 -timeout 0 -v ./test/memory -run Large_ -step-timeout 30m $(ARGS)
 
 .PHONY: test-upgrade
-test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/upgrade.md describes it (FROM=49169590; Linux, root, iproute2)
+test-upgrade: ## Test a rolling upgrade from commit FROM, first with crashes, new commands
+## and a rollback, and then by following docs/upgrade.md.
+## Example: FROM=49169590. Requires Linux, root and iproute2.
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
 	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router) && \
@@ -160,13 +262,16 @@ test-upgrade: ## a rolling upgrade from the build of another commit: with kills,
 	$(TEST) -tags operations,upgrade -count=1 -timeout 30m -v ./test/operations -run Upgrade_ -older "$$dir"
 
 .PHONY: test-browser
-test-browser: ## the console and the laboratory in Chromium, every experiment to its verdict; it installs Chromium on Debian (root) if there is none
+test-browser: ## Test the console and every laboratory experiment in Chromium.
+## Installs Chromium if it is missing, which requires Debian and root.
 	@command -v chromium >/dev/null || command -v google-chrome >/dev/null || { apt-get update -q && apt-get install -q -y --no-install-recommends chromium; }
 	$(GO) -C test/browser vet ./...
 	$(GO) -C test/browser test -count=1 -timeout 30m ./...
 
 .PHONY: test-packaging
-test-packaging: lint-chart ## the release, the alerts in a real Prometheus, every command of the operations guides, and the pods for Kubernetes (Debian, root, iproute2, micromamba)
+test-packaging: lint-chart ## Test the release files, the alerts in a real Prometheus, every command in
+## the operations guides, and the Kubernetes pods.
+## Requires Debian, root, iproute2 and micromamba.
 	$(GO) vet -tags release ./test/release
 	$(TEST) -count=1 -timeout 30m -tags release ./test/release
 	@command -v prometheus >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq prometheus; }
@@ -178,11 +283,38 @@ test-packaging: lint-chart ## the release, the alerts in a real Prometheus, ever
 	$(GO) -C test/kubernetes test -count=1 -timeout 30m ./...
 
 .PHONY: test-kubernetes
-test-kubernetes: $(KUBE_TOOLS)/bin/helm ## the Helm chart under a checked load, in new namespaces of a cluster with three machines (CONTEXT=kind-kind IMAGE=vegadb:test; micromamba)
+test-kubernetes: $(KUBE_TOOLS)/bin/helm ## Test the Helm chart under a verified workload, in new namespaces of a
+## Kubernetes cluster with three machines. Requires micromamba.
+## Example: CONTEXT=kind-kind IMAGE=vegadb:test
 	PATH="$(KUBE_TOOLS)/bin:$$PATH" FROM=$(FROM) test/kubernetes/run.sh
 	PATH="$(KUBE_TOOLS)/bin:$$PATH" FROM=$(FROM) test/kubernetes/aliases.sh
 
-# Real servers to compare with. The recorded scripts are those of Redis 7.2.
+$(COMPOSE)/bin/docker-compose:
+	micromamba create -y -q -p $(COMPOSE) -c conda-forge docker-compose
+
+.PHONY: test-container
+test-container: $(REDIS)/bin/redis-server $(COMPOSE)/bin/docker-compose ## Build the container image, start it the way 13 public projects start Redis,
+## and run the Compose files. Example: RUN=Compose_
+## Requires Debian, root and micromamba.
+	test/container/build.sh $(CONTAINERS)
+	$(TEST) -count=1 -timeout 30m -tags container -v ./test/container -run '$(RUN)' \
+		-podman $(CONTAINERS)/podman -redis $(REDIS)/bin/redis-server -compose $(COMPOSE)/bin/docker-compose
+
+.PHONY: test-s3
+test-s3: $(SEAWEED)/bin/weed ## Test backups and the archive against SeaweedFS, with dropped connections
+## and corrupt objects. Installs SeaweedFS in SEAWEED with micromamba.
+	WEED=$(SEAWEED)/bin/weed $(TEST) -count=1 -tags seaweedfs -v ./internal/tools/backup/s3
+
+.PHONY: endurance
+endurance: $(if $(SERVER),,build) ## Run three nearly full containers under load and faults for an hour, and
+## check for data loss and resource leaks. Requires Linux, root and iproute2.
+## Examples: SERVER=path/to/vega-server, ARGS="--for 10m --rate 50"
+	$(GO) -C bench run ./cmd/endurance --server $(abspath $(or $(SERVER),vega-server)) $(ARGS)
+
+##@ Redis compatibility tests
+
+# The differential tests compare VegaDB with these Redis servers. Redis 7.2 is needed because the
+# script results were recorded with that version.
 $(REDIS)/bin/redis-server:
 	micromamba create -y -q -p $(REDIS) -c conda-forge redis-server=8.8
 
@@ -190,19 +322,12 @@ $(REDIS_7)/bin/redis-server:
 	micromamba create -y -q -p $(REDIS_7) -c conda-forge redis-server=7.2
 
 .PHONY: test-redis
-test-redis: $(REDIS)/bin/redis-server $(REDIS_7)/bin/redis-server ## CHECKS generated commands and scripts in VegaDB and in real servers of Redis (SEED=1234 CHECKS=1; RUN=Commands_; NODES=3: in a cluster; micromamba)
+test-redis: $(REDIS)/bin/redis-server $(REDIS_7)/bin/redis-server ## Compare VegaDB with Redis on CHECKS generated command sequences and scripts.
+## Use NODES=3 to test a cluster. Requires micromamba.
+## Examples: SEED=1234 CHECKS=1, RUN=Commands_
 	$(REQUIRE_TESTS) sh -c "\
 		REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis -v ./test/differential -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)' && \
 		REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS) -nodes $(NODES) -run '$(RUN)'"
-
-$(COMPOSE)/bin/docker-compose:
-	micromamba create -y -q -p $(COMPOSE) -c conda-forge docker-compose
-
-.PHONY: test-container
-test-container: $(REDIS)/bin/redis-server $(COMPOSE)/bin/docker-compose ## build the container image, start it as 13 public projects start Redis, and run the compose files (RUN=Compose_; Debian, root, micromamba)
-	test/container/build.sh $(CONTAINERS)
-	$(TEST) -count=1 -timeout 30m -tags container -v ./test/container -run '$(RUN)' \
-		-podman $(CONTAINERS)/podman -redis $(REDIS)/bin/redis-server -compose $(COMPOSE)/bin/docker-compose
 
 $(OLD_SERVERS)/node:
 	npm install --silent --no-audit --no-fund --prefix $@ ioredis@6.2.0
@@ -211,28 +336,33 @@ $(SEAWEED)/bin/weed:
 	micromamba create -y -q -p $(SEAWEED) -c conda-forge seaweedfs=4.18
 
 .PHONY: test-migrate
-test-migrate: $(OLD_SERVERS)/node ## VegaDB exchanges KEYS keys with real servers of Redis and Valkey (OLD), follows them while connections break, and replaces them (CHECKS, SEED; micromamba, npm)
+test-migrate: $(OLD_SERVERS)/node ## Exchange KEYS keys with the Redis and Valkey servers in OLD, replicate from
+## them over failing connections, and then replace them.
+## Options: CHECKS, SEED. Requires micromamba and npm.
 	for s in $(OLD); do test -d $(OLD_SERVERS)/$$s || micromamba create -y -q -p $(OLD_SERVERS)/$$s -c conda-forge $$s || exit 1; done
 	MIGRATE_SERVERS=$$(for s in $(OLD); do printf %s: $(OLD_SERVERS)/$$s/bin/$${s%%=*}; done) \
 	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(TEST) -count=1 -timeout 0 -tags redis -v ./test/differential \
 		-run 'Follow|Switch|Files|EveryKeyMoves' -sequences $(CHECKS) -seed $(SEED) -keys $(KEYS) $(ARGS)
 
-.PHONY: test-s3
-test-s3: $(SEAWEED)/bin/weed ## backups and an archive in a real SeaweedFS, with cut connections and damaged objects (micromamba installs it in SEAWEED if it is missing)
-	WEED=$(SEAWEED)/bin/weed $(TEST) -count=1 -tags seaweedfs -v ./internal/tools/backup/s3
-
 .PHONY: test-valkey
-test-valkey: ## Valkey's own tests, which scripts/valkey-suite.sh installs in VALKEY (Debian, micromamba, tclsh; FILES="type/hash type/zset" ONLY=name; NODES=3: a cluster with 12 partitions)
+test-valkey: ## Run Valkey's test suite, which scripts/valkey-suite.sh installs in VALKEY.
+## Use NODES=3 to test a cluster with 12 partitions.
+## Examples: FILES="type/hash type/zset", ONLY=name
+## Requires Debian, micromamba and tclsh.
 	@command -v tclsh >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq tcl; }
 	scripts/valkey-suite.sh $(VALKEY)
 	VALKEY_SUITE=$(VALKEY) $(TEST) -count=1 -timeout 0 -tags valkey -v ./test/valkey -files '$(FILES)' -only '$(ONLY)' -nodes $(NODES)
 
 .PHONY: test-goredis
-test-goredis: ## the tests of the library go-redis, on one node and on a cluster (AT=node or cluster; ONLY=name)
+test-goredis: ## Run the go-redis test suite against a single node and a cluster.
+## Examples: AT=node, AT=cluster, ONLY=name
 	$(TEST) -count=1 -timeout 0 -tags goredis -v ./test/goredis -at '$(AT)' -only '$(ONLY)' $(ARGS)
 
 .PHONY: programs
-programs: ## real programs that people run on Redis, on one node, on a cluster, and while one grows into the other (ARGS="bullmq celery-tasks"; ARGS="--addr HOST:PORT": on a Redis; Debian, micromamba, cc)
+programs: ## Run real Redis applications against a single node, a cluster, and a node
+## that is growing into a cluster. Requires Debian, micromamba and cc.
+## Use ARGS="bullmq celery-tasks" to select applications, or
+## ARGS="--addr HOST:PORT" to run them against a Redis server.
 	./test/programs/install.sh $(PROGRAMS)
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-router ./cmd/router
@@ -243,65 +373,43 @@ programs: ## real programs that people run on Redis, on one node, on a cluster, 
 	$(if $(ARGS),,$(MAKE) programs-sentinel)
 
 .PHONY: programs-sentinel
-programs-sentinel: ## the Sentinel clients of six libraries write during leader transfers, an orderly stop, a kill and a freeze
+programs-sentinel: ## Write through six libraries' Sentinel clients during leader transfers,
+## a graceful shutdown, a crash and a process freeze.
 	$(MAKE) programs ARGS="--sentinel $(ARGS)"
 
 .PHONY: programs-backlog
-programs-backlog: $(REDIS)/bin/redis-server ## five job queues with 200,000 jobs each run their bulk operations on Redis, one node and three (ARGS="--backlog 5000 rq")
+programs-backlog: $(REDIS)/bin/redis-server ## Run the bulk operations of five job queues, with 200,000 jobs each, against
+## Redis, a single node and three nodes. Example: ARGS="--backlog 5000 rq"
 	$(MAKE) programs ARGS="--redis $(REDIS)/bin/redis-server --backlog 200000 --limit 20m $(ARGS)"
 
 .PHONY: programs-failover
-programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on VegaDB and on Redis while nodes are killed: which accepted jobs are lost? (ARGS="--failover 10m router": longer, one of router, spared, nodes, redis, redis-calm)
+programs-failover: $(REDIS)/bin/redis-server ## Count the accepted jobs that asynq, bullmq and sidekiq lose on VegaDB and
+## on Redis while nodes are killed. ARGS="--failover 10m router" runs one
+## setup for longer: router, spared, nodes, redis or redis-calm.
 	./test/programs/install.sh $(PROGRAMS)
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-router ./cmd/router
 	$(GO) -C test/programs run . --tools $(PROGRAMS) --partitions 12 --redis $(REDIS)/bin/redis-server --failover 1m $(ARGS)
 
-.PHONY: sim
-sim: ## simulated clusters: SEEDS of them, or fresh ones for TIME, in WORKERS processes; a failure prints how to replay it
-	$(GO) run ./sim $(if $(SEEDS),-seeds $(SEEDS),-time $(TIME)) $(if $(WORKERS),-workers $(WORKERS)) $(ARGS)
-
-# Not in the list, because it takes minutes and up to 14 GiB: see docs/scaling.md.
-.PHONY: sim-scale
-sim-scale:
-	$(TEST) -count=1 -timeout 0 -v -tags simulator,scale -run '^TestScale_' ./sim/runner
-
-.PHONY: mutants
-mutants: ## put each known bug into the product, and check that its test fails (ARGS="-v NAME", "-seeds 50" or "-update-docs")
-	$(GO) run ./sim/mutants/run $(ARGS)
-
-.PHONY: fuzz
-fuzz: ## every fuzz target for TIME each (TIME=30s)
-	./scripts/fuzz.sh $(TIME)
+##@ Benchmarks
 
 .PHONY: bench-peers
-bench-peers: build ## measure beside Redis, Valkey and etcd (ROWS=guide ROUNDS=5 ARGS=--quick, --update-docs or "--against FILE"; bench-cluster: the rows of three nodes)
+bench-peers: build ## Benchmark VegaDB against Redis, Valkey and etcd.
+## Examples: ROWS=guide ROUNDS=5, ARGS=--quick, ARGS=--update-docs,
+## ARGS="--against FILE"
 	$(GO) -C bench run ./cmd/compare --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) $(ARGS)
 
-.PHONY: bench-guide
-bench-guide: ## measure and draw docs/performance.md and the README's table (needs root, for cgroups)
-	$(MAKE) bench-peers ROWS=guide ROUNDS=3 ARGS="--each 1s --update-docs $(ARGS)"
-
 .PHONY: bench-cluster
-bench-cluster:
+bench-cluster: ## Run only the three-node benchmarks of bench-peers.
 	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,queue-slow-disk,cluster-jobs,failover,pipelined-writes,pipelined-reads,follower,12-partitions
 
+.PHONY: bench-guide
+bench-guide: ## Regenerate the results and charts in docs/performance.md and the README.
+## Requires root, because it uses cgroups.
+	$(MAKE) bench-peers ROWS=guide ROUNDS=3 ARGS="--each 1s --update-docs $(ARGS)"
+
 .PHONY: bench-sweep
-bench-sweep: ## every family of commands at several sizes beside Redis, the worst ratio first (four minutes; ARGS="--only ZADD" or --update-docs)
+bench-sweep: ## Compare every command family with Redis at several sizes, and list the
+## worst ratios first (four minutes).
+## Examples: ARGS="--only ZADD", ARGS=--update-docs
 	$(MAKE) bench-peers ROWS=sweep ROUNDS=3
-
-.PHONY: endurance
-endurance: $(if $(SERVER),,build) ## an hour of load and faults for three nearly full containers: is anything lost, does anything grow? (SERVER=a built vega-server; ARGS="--for 10m --rate 50"; Linux, root, iproute2)
-	$(GO) -C bench run ./cmd/endurance --server $(abspath $(or $(SERVER),vega-server)) $(ARGS)
-
-.PHONY: pgo
-pgo: ## record a new CPU profile, with which releases of vega-server are optimized (five minutes)
-	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
-	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
-	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 --libraries $(PROGRAMS) \
-		--rows resp-p1,resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,pipelined-writes,pipelined-reads,follower,guide-cluster && \
-	$(GO) -C "$$dir" tool pprof -proto -output $(abspath $(PGO)) vega-server "$$dir"/*.pprof # a relative name keeps the folder out of the profile
-
-.PHONY: release
-release: ## all files of a release in dist/release: archives, deb, rpm, Helm chart, SBOM, checksums (ARGS="--snapshot" for any commit; micromamba installs GoReleaser)
-	./scripts/release.sh $(ARGS)

@@ -1,63 +1,119 @@
-// The faults of free play: a list that can be edited, and the menu that a click on a node opens.
+// The fault editor for free play. It consists of an editable list of faults and a menu that opens
+// when the user clicks a node. Both modify an order, which is the simulator's input.
+
 import { escape, options } from './text.js';
 
 const kinds = {
-  isolate: 'cut off', power: 'no power', kill: 'program killed', pause: 'stands still', stall: 'disk stands still',
-  replies: 'its answers get lost', requests: 'requests to it get lost', link: 'no link to one node', split: 'cut off with one node', flip: 'a bit flips in its log',
+  isolate: 'isolated',
+  power: 'power failure',
+  kill: 'process killed',
+  pause: 'process paused',
+  stall: 'disk stalled',
+  replies: 'replies lost',
+  requests: 'requests lost',
+  link: 'link to a peer down',
+  split: 'isolated with a peer',
+  flip: 'bit flip in the log',
 };
-const commands = { join: 'joins the cluster', remove: 'is removed' }; // for runs with spare nodes
-const withPeer = what => what === 'link' || what === 'split';
-const lastsMs = 900;
-const numbered = name => ({ leader: '1', follower: '2' })[name] ?? name; // the roles at the beginning
+// These membership changes are offered only if the run has spare nodes.
+const membershipChanges = { join: 'joins the cluster', remove: 'is removed' };
+const needsPeer = (what) => what === 'link' || what === 'split';
+const defaultDurationMs = 900;
+// Converts a role to the number of a node that has this role at the start of the run.
+const nodeNumber = (name) => ({ leader: '1', follower: '2' })[name] ?? name;
 
-// complete gives a fault the fields that its kind needs, and no others.
-function complete({ peer, text, ...f }, order) {
-  if (withPeer(f.what)) f.peer = peer && peer !== f.node ? peer : f.node === '1' ? '2' : '1';
-  if (f.what === 'flip') f.text = text ?? order.scenario.clients.flat().find(s => s.value)?.value ?? '';
-  return f;
+// Returns a copy of a fault with defaults for the fields that its kind requires, and without the
+// fields that do not apply.
+function normalize({ peer, text, ...fault }, order) {
+  if (needsPeer(fault.what)) {
+    fault.peer = peer && peer !== fault.node ? peer : fault.node === '1' ? '2' : '1';
+  }
+  if (fault.what === 'flip') {
+    fault.text = text ?? order.scenario.clients.flat().find((s) => s.value)?.value ?? '';
+  }
+  return fault;
 }
 
-// list shows the faults of an order in an element. Each change goes into the order immediately.
-export function list(box, order) {
-  const faults = order.scenario.faults ??= [];
-  const nodes = Object.fromEntries(Array.from({ length: order.nodes + (order.spares ?? 0) }, (_, i) => [i + 1, `node ${i + 1}`]));
-  const select = (name, label, all, now) => `<select data-field="${name}" aria-label="${label}">${options(now in all ? all : { ...all, [now]: `${now} (not there)` }, now)}</select>`;
-  const time = (name, label, now) => `<label>${label}<input data-field="${name}" type="number" min="0" value="${escape(now)}" placeholder="the end"></label>`;
-  box.innerHTML = faults.map((f, i) => `<li data-fault="${i}">
-    ${select('node', 'Node', { ...nodes, all: 'all nodes' }, numbered(f.node))}
-    ${select('what', 'Fault', order.spares ? { ...kinds, ...commands } : kinds, f.what)}
-    <button type="button" aria-label="Remove this fault">×</button>
-    <p>${time('at', f.swap ? 'from the first new list of nodes after' : f.finish ? 'from the first FINISH after' : 'from', f.at)} ${f.what in commands ? '' : time('to', 'to', f.for ? f.at + f.for : '')} ms
-      ${withPeer(f.what) ? select('peer', 'The other node', nodes, numbered(f.peer)) : ''}
-      ${f.what === 'flip' ? `<label>in<input data-field="text" value="${escape(f.text ?? '')}"></label>` : ''}</p></li>`).join('');
-  box.onclick = ({ target }) => {
+// Renders an order's faults into container. Every edit updates the order immediately.
+export function renderList(container, order) {
+  const faults = (order.scenario.faults ??= []);
+  const nodes = Object.fromEntries(
+    Array.from({ length: order.nodes + (order.spares ?? 0) }, (_, i) => [i + 1, `node ${i + 1}`]),
+  );
+  const select = (name, label, choices, value) => {
+    const all = value in choices ? choices : { ...choices, [value]: `${value} (unavailable)` };
+    return `<select data-field="${name}" aria-label="${label}">${options(all, value)}</select>`;
+  };
+  const time = (name, label, value) => `<label>${label}<input data-field="${name}" type="number"
+    min="0" value="${escape(value)}" placeholder="the end"></label>`;
+  const renderFault = (fault, i) => {
+    let startLabel = 'from';
+    if (fault.swap) startLabel = 'from the first membership change after';
+    else if (fault.finish) startLabel = 'from the first FINISH after';
+    const end = fault.for ? fault.at + fault.for : '';
+    const textInput = `<label>in<input data-field="text" value="${escape(fault.text ?? '')}"></label>`;
+    return `<li data-fault="${i}">
+      ${select('node', 'Node', { ...nodes, all: 'all nodes' }, nodeNumber(fault.node))}
+      ${select('what', 'Fault', order.spares ? { ...kinds, ...membershipChanges } : kinds, fault.what)}
+      <button type="button" aria-label="Remove this fault">×</button>
+      <p>${time('at', startLabel, fault.at)}
+        ${fault.what in membershipChanges ? '' : time('to', 'to', end)} ms
+        ${needsPeer(fault.what) ? select('peer', 'Peer node', nodes, nodeNumber(fault.peer)) : ''}
+        ${fault.what === 'flip' ? textInput : ''}</p></li>`;
+  };
+  container.innerHTML = faults.map(renderFault).join('');
+  container.onclick = ({ target }) => {
     if (!target.matches('button')) return;
     faults.splice(target.closest('li').dataset.fault, 1);
-    list(box, order);
+    renderList(container, order);
   };
-  box.onchange = ({ target }) => {
-    const row = target.closest('li'), i = row.dataset.fault;
-    const { at, to, ...rest } = Object.fromEntries([...row.querySelectorAll('[data-field]')].map(e => [e.dataset.field, e.value]));
-    // An end that is not after the beginning stays wrong, so that the simulator reports it.
-    faults[i] = complete({ ...faults[i], ...rest, at: Math.round(at), for: to ? Math.round(to - at) || -1 : undefined }, order);
+  container.onchange = ({ target }) => {
+    const row = target.closest('li');
+    const i = row.dataset.fault;
+    const { at, to, ...rest } = Object.fromEntries(
+      [...row.querySelectorAll('[data-field]')].map((e) => [e.dataset.field, e.value]),
+    );
+    // If the end time is not after the start time, keep the duration invalid so that the simulator
+    // reports the error.
+    faults[i] = normalize(
+      {
+        ...faults[i],
+        ...rest,
+        at: Math.round(at),
+        for: to ? Math.round(to - at) || -1 : undefined,
+      },
+      order,
+    );
     if (target.dataset.field !== 'what') return;
-    list(box, order);
-    box.querySelector(`[data-fault="${i}"] [data-field=what]`).focus();
+    renderList(container, order);
+    container.querySelector(`[data-fault="${i}"] [data-field=what]`).focus();
   };
 }
 
-// choose asks what breaks at a node, adds it to the order, and then calls added.
-export function choose(order, node, at, added) {
+// Opens the fault menu for a node. When the user picks a fault, it is added to the order and
+// onAdded is called.
+export function openMenu(order, node, at, onAdded) {
   const menu = document.getElementById('menu');
-  menu.innerHTML = `<form method="dialog"><h2>What breaks at node ${node}?</h2>
-    <p><label>from <input name="at" type="number" min="0" value="${at}" required></label> <label>for <input name="for" type="number" min="1" value="${lastsMs}" placeholder="ever"> ms</label></p>
-    <div>${Object.entries(kinds).map(([what, text], i) => `<button value="${what}" ${i ? '' : 'autofocus'}>${text}</button>`).join('')}</div>
+  const buttons = Object.entries(kinds).map(
+    ([what, text], i) => `<button value="${what}" ${i ? '' : 'autofocus'}>${text}</button>`,
+  );
+  menu.innerHTML = `<form method="dialog"><h2>Add a fault at node ${node}</h2>
+    <p><label>from <input name="at" type="number" min="0" value="${at}" required></label>
+      <label>for <input name="for" type="number" min="1" value="${defaultDurationMs}"
+        placeholder="ever"> ms</label></p>
+    <div>${buttons.join('')}</div>
     <button formnovalidate>Cancel</button></form>`;
   menu.firstChild.onsubmit = ({ target, submitter }) => {
     if (!submitter.value) return;
-    const form = new FormData(target), fault = { at: Number(form.get('at')), for: Number(form.get('for')) || undefined, what: submitter.value, node: String(node) };
-    order.scenario.faults.push(complete(fault, order));
-    added();
+    const form = new FormData(target);
+    const fault = {
+      at: Number(form.get('at')),
+      for: Number(form.get('for')) || undefined,
+      what: submitter.value,
+      node: String(node),
+    };
+    order.scenario.faults.push(normalize(fault, order));
+    onAdded();
   };
   menu.showModal();
 }

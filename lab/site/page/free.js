@@ -1,105 +1,225 @@
-// Free play: the reader's own experiment, and any run that a link holds.
+// The free play page, where users design their own experiment. It also replays runs from shared
+// links.
+
 import * as stage from './stage.js';
 import * as faults from './faults.js';
-import { figures, load, pack, unpack } from './runs.js';
-import { parse, write } from './script.js';
+import { testState, loadSimulator, pack, unpack } from './runs.js';
+import { parse, format } from './script.js';
 import { escape, options } from './text.js';
 import { checker } from './experiment.js';
 
 const notes = document.getElementById('notes');
 const bugs = {
-  '': 'none', 'local-read': 'a leader answers reads without asking anybody', 'repeat-as-new': 'a client forgets the number of a request', 'no-pre-vote': 'elections start without a pre-vote',
-  'no-checksum': 'nobody compares checksums', 'early-ack': 'nodes say “done” before it is on disk', 'skipped-fsync': 'the disk is never asked to keep anything',
-  'long-lease': 'a leader believes in its lease for too long',
+  '': 'none',
+  'local-read': 'the leader serves reads without a quorum check',
+  'repeat-as-new': 'a client retries with a new request ID',
+  'no-pre-vote': 'elections start without a pre-vote',
+  'no-checksum': 'checksums are not verified',
+  'early-ack': 'nodes acknowledge writes before fsync',
+  'skipped-fsync': 'fsync is never called',
+  'long-lease': 'the leader trusts its lease for too long',
 };
-const beginning = { seed: 7, nodes: 3, people: ['Ana', 'Ben'], key: 'note', scenario: { endMs: 2000, clients: [
-  [{ at: 20, do: 'put', key: 'note', value: 'milk' }, { at: 500, do: 'put', key: 'note', value: 'bread' }], [{ at: 800, do: 'get', key: 'note', level: 'local', node: '2' }],
-], faults: [{ at: 300, for: 900, what: 'isolate', node: '2' }] } };
 
-// A run goes on for this long after its last operation or fault: enough for an election.
-const afterwardsMs = 2000;
+const exampleOrder = {
+  seed: 7,
+  nodes: 3,
+  people: ['Ana', 'Ben'],
+  key: 'note',
+  scenario: {
+    endMs: 2000,
+    clients: [
+      [
+        { at: 20, do: 'put', key: 'note', value: 'milk' },
+        { at: 500, do: 'put', key: 'note', value: 'bread' },
+      ],
+      [{ at: 800, do: 'get', key: 'note', level: 'local', node: '2' }],
+    ],
+    faults: [{ at: 300, for: 900, what: 'isolate', node: '2' }],
+  },
+};
 
-let order, story;
+// A run continues for this long after its last operation or fault, which leaves enough time for an
+// election.
+const settleMs = 2000;
 
-// open shows the run that a link holds; without one, something to begin with.
+let order;
+let story;
+
+// Opens the run that is encoded in a link, or an example if packed is undefined.
 export async function open(packed) {
-  const visit = stage.visit, of = packed ? await unpack(packed).catch(() => {}) : structuredClone(beginning);
+  const visit = stage.visit;
+  const initialOrder = packed
+    ? await unpack(packed).catch(() => {})
+    : structuredClone(exampleOrder);
   if (visit !== stage.visit) return;
-  if (!of?.flags && !of?.scenario) throw Error('This link is cut off: it holds no run.');
-  [order, story] = [of, undefined];
+  if (!initialOrder?.flags && !initialOrder?.scenario) {
+    throw Error('This link is incomplete and does not contain a run.');
+  }
+  [order, story] = [initialOrder, undefined];
   document.title = 'Free play · VegaDB laboratory';
-  if (order.flags) stage.clear(undefined, 'A simulated cluster of the test suite: its clients and faults follow from the seed.');
-  else stage.clear(opening(), 'Write down what people do. **Click a node to break something**, at any moment of a run.', breakAt);
-  form();
-  load();
+  if (order.flags) {
+    stage.clear(
+      undefined,
+      'This is a simulated cluster from the test suite. The seed determines its clients and faults.',
+    );
+  } else {
+    stage.clear(
+      initialState(),
+      'Enter the clients’ operations. **Click a node to inject a fault** at any point in a run.',
+      addFault,
+    );
+  }
+  renderForm();
+  loadSimulator();
   if (packed) await play();
 }
 
-// opening has the people and nodes of the order, before the first run.
-function opening() {
-  const nodes = Math.min(order.nodes, 7), states = Array.from({ length: nodes }, (_, i) => ({ n: i + 1, role: i ? 'follower' : 'leader', term: 0, value: '' }));
-  return { people: order.people ?? [], nodes, leader: 1, states, arrows: [], marks: [], spans: [], steps: [] };
+// Returns an empty story with the order's clients and nodes, to display before the first run.
+function initialState() {
+  const nodes = Math.min(order.nodes, 7);
+  const states = Array.from({ length: nodes }, (_, i) => ({
+    n: i + 1,
+    role: i ? 'follower' : 'leader',
+    term: 0,
+    value: '',
+  }));
+  return {
+    people: order.people ?? [],
+    nodes,
+    leader: 1,
+    states,
+    arrows: [],
+    marks: [],
+    spans: [],
+    steps: [],
+  };
 }
 
-function breakAt(node, at) {
-  faults.choose(order, node, at, () => {
-    faults.list(notes.querySelector('#faults'), order);
+function addFault(node, at) {
+  faults.openMenu(order, node, at, () => {
+    faults.renderList(notes.querySelector('#faults'), order);
     notes.querySelector('form').requestSubmit();
   });
 }
 
-function form() {
-  notes.innerHTML = `<p class="eyebrow">Free play</p><h1>${order.flags ? 'A seed of the test suite' : 'Your own experiment'}</h1>
-    <form id="free">${order.flags ? `<label>Flags of the simulator<input name="flags" value="${escape(order.flags)}"></label>` : `
-      <div class="row"><label>Nodes${order.spares ? ` (+${Number(order.spares)} spare)` : ''}<select name="nodes">${options({ 1: 1, 3: 3, 5: 5, [order.nodes]: order.nodes }, order.nodes)}</select></label>
-        <label>Written to disk<select name="fsync">${options({ '': 'immediately', everysec: 'each second', never: 'some time' }, order.fsync)}</select></label>
-        <label>Seed<input name="seed" type="number" min="1" value="${Number(order.seed) || 1}"></label></div>
-      <label>Who does what<textarea name="script" rows="5" spellcheck="false" aria-describedby="help">${escape(write(order))}</textarea></label>
-      <fieldset><legend>What breaks</legend><ul id="faults"></ul><p id="add"></p></fieldset>
-      <label>Without an answer, an app<select name="retry">${options({ '': 'sends its change again', no: 'gives up, and says “unknown”' }, order.scenario.noRetry ? 'no' : '')}</select></label>
-      <label>A known bug in the database<select name="bug">${options(order.bug in bugs || !order.bug ? bugs : { ...bugs, [order.bug]: order.bug }, order.bug)}</select></label>`}
-      <p class="row"><button class="run">Run</button><button type="button" id="copy">Copy the link</button></p>
+const scriptHelp = `<details id="help"><summary>Script syntax</summary>
+  <p>Write one operation per line. <code>Ana 20 put note milk</code> gives the client, the time in
+    milliseconds, the operation and its arguments. The operations are
+    <code>get put incr delete swap lock</code>. <code>swap</code> changes a value only if nobody
+    has changed it since that client last saw it. With the accounts from experiment 13, you can
+    also use <code>transfer 30</code> and <code>balances</code>.</p>
+  <p>By default, <code>get</code> returns the latest value. <code>Ben 400 get note local @2</code>
+    reads from any replica and tries node 2 first. The other read levels are <code>lease</code>,
+    <code>session</code> and <code>bounded</code>. A bounded read returns data that is at most one
+    second old, or at most 200 ms old with <code>age=200</code>.</p>
+  <p>Append <code>x50/20</code> to run an operation 50 times at 20 ms intervals. Append
+    <code>ttl=300</code> to make a lock expire after 300 ms.</p></details>`;
+
+function scenarioFields() {
+  const spares = order.spares ? ` (+${Number(order.spares)} spare)` : '';
+  const nodeCounts = options({ 1: 1, 3: 3, 5: 5, [order.nodes]: order.nodes }, order.nodes);
+  const fsyncModes = options(
+    { '': 'immediately', everysec: 'every second', never: 'eventually' },
+    order.fsync,
+  );
+  const retryModes = options(
+    { '': 'retries the write', no: 'gives up and reports “unknown”' },
+    order.scenario.noRetry ? 'no' : '',
+  );
+  const bugNames = options(
+    order.bug in bugs || !order.bug ? bugs : { ...bugs, [order.bug]: order.bug },
+    order.bug,
+  );
+  const seed = Number(order.seed) || 1;
+  return `
+    <div class="row"><label>Nodes${spares}<select name="nodes">${nodeCounts}</select></label>
+      <label>Flush to disk<select name="fsync">${fsyncModes}</select></label>
+      <label>Seed<input name="seed" type="number" min="1" value="${seed}"></label></div>
+    <label>Client operations<textarea name="script" rows="5" spellcheck="false"
+      aria-describedby="help">${escape(format(order))}</textarea></label>
+    <fieldset><legend>Faults</legend><ul id="faults"></ul><p id="add"></p></fieldset>
+    <label>If there is no reply, the app<select name="retry">${retryModes}</select></label>
+    <label>Inject a known bug<select name="bug">${bugNames}</select></label>`;
+}
+
+function renderForm() {
+  const fields = order.flags
+    ? `<label>Simulator flags<input name="flags" value="${escape(order.flags)}"></label>`
+    : scenarioFields();
+  notes.innerHTML = `<p class="eyebrow">Free play</p>
+    <h1>${order.flags ? 'A seed from the test suite' : 'Your own experiment'}</h1>
+    <form id="free">${fields}
+      <p class="row"><button class="run">Run</button>
+        <button type="button" id="copy">Copy link</button></p>
       <p id="problem" class="error" role="alert"></p></form>
     <div id="verdict" aria-live="polite"></div>
-    ${order.flags ? '' : `<details id="help"><summary>How to write it</summary><p>A line for each operation: <code>Ana 20 put note milk</code> is who, when (in milliseconds), what, and the rest.
-      Operations: <code>get put incr delete swap lock</code>. <code>swap</code> changes a value only if nobody has since that person last saw it.
-      With the accounts of experiment 13, also <code>transfer 30</code> and <code>balances</code>.</p>
-      <p><code>Ben 400 get note local @2</code> reads any copy, and asks node 2 first. Other levels: <code>lease session</code> and <code>bounded</code> (at most a second old, or <code>age=200</code> ms); without one, the latest.
-      <code>x50/20</code> at the end: 50 times, every 20 ms. <code>ttl=300</code>: a lock for 300 ms.</p></details>`}`;
-  const f = notes.querySelector('form');
-  f.onsubmit = e => { e.preventDefault(); read(f) && share(); };
+    ${order.flags ? '' : scriptHelp}`;
+  const form = notes.querySelector('form');
+  form.onsubmit = (e) => {
+    e.preventDefault();
+    readForm(form) && share();
+  };
   if (!order.flags) {
-    const nodes = () => {
-      order.nodes = Number(f.nodes.value);
-      faults.list(f.querySelector('#faults'), order);
-      f.querySelector('#add').innerHTML = `Add one at node ${Array.from({ length: order.nodes }, (_, i) => `<button type="button" value="${i + 1}">${i + 1}</button>`).join(' ')}`;
+    const updateNodes = () => {
+      order.nodes = Number(form.nodes.value);
+      faults.renderList(form.querySelector('#faults'), order);
+      const buttons = Array.from(
+        { length: order.nodes },
+        (_, i) => `<button type="button" value="${i + 1}">${i + 1}</button>`,
+      );
+      form.querySelector('#add').innerHTML = `Add a fault at node ${buttons.join(' ')}`;
     };
-    nodes();
-    f.nodes.onchange = nodes;
-    f.querySelector('#add').onclick = ({ target }) => { if (target.value) breakAt(Number(target.value), 0); };
+    updateNodes();
+    form.nodes.onchange = updateNodes;
+    form.querySelector('#add').onclick = ({ target }) => {
+      if (target.value) addFault(Number(target.value), 0);
+    };
   }
-  f.querySelector('#copy').onclick = async () => {
-    if (!read(f)) return;
+  form.querySelector('#copy').onclick = async () => {
+    if (!readForm(form)) return;
     await navigator.clipboard?.writeText(`${location.href.split('#')[0]}#/s/${await pack(order)}`);
-    f.querySelector('#copy').textContent = 'Copied';
+    form.querySelector('#copy').textContent = 'Copied';
   };
 }
 
-// read takes up what the form says. False: something is wrong with it.
-function read(f) {
+// Updates the order from the form. If the input is invalid, it shows the error and returns false.
+function readForm(form) {
   notes.querySelector('#problem').textContent = '';
-  const { flags, fsync, seed, script, retry, bug } = Object.fromEntries(new FormData(f));
+  const { flags, fsync, seed, script, retry, bug } = Object.fromEntries(new FormData(form));
   try {
-    if (order.flags) order = { flags };
-    else {
-      const { people, clients } = parse(script), steps = clients.flat(), used = steps.map(s => s.key), { faults, accounts } = order.scenario;
-      const last = Math.max(...steps.map(s => s.at + (s.times ?? 0) * (s.each ?? 0)), ...faults.map(f => f.at + (f.for ?? 0)));
-      // An experiment's own sentences, such as “Ana writes ten notes”, fit its own script only.
-      if (script.trim() !== write(order).trim()) delete order.words;
-      Object.assign(order, { people, seed: Number(seed), fsync: fsync || undefined, key: used.includes(order.key) ? order.key : used[0], from: 0, asides: undefined, measure: undefined });
-      order.scenario = { clients, faults, accounts, endMs: last + afterwardsMs, noRetry: retry === 'no' || undefined };
+    if (order.flags) {
+      order = { flags };
+    } else {
+      const { people, clients } = parse(script);
+      const steps = clients.flat();
+      const used = steps.map((s) => s.key);
+      const { faults, accounts } = order.scenario;
+      const last = Math.max(
+        ...steps.map((s) => s.at + (s.times ?? 0) * (s.each ?? 0)),
+        ...faults.map((form) => form.at + (form.for ?? 0)),
+      );
+      // An experiment's custom captions, such as "Ana writes ten notes", apply only to its original
+      // script.
+      if (script.trim() !== format(order).trim()) delete order.words;
+      Object.assign(order, {
+        people,
+        seed: Number(seed),
+        fsync: fsync || undefined,
+        key: used.includes(order.key) ? order.key : used[0],
+        from: 0,
+        asides: undefined,
+        measure: undefined,
+      });
+      order.scenario = {
+        clients,
+        faults,
+        accounts,
+        endMs: last + settleMs,
+        noRetry: retry === 'no' || undefined,
+      };
     }
-    if (bug) order.bug = bug; else delete order.bug;
+    if (bug) order.bug = bug;
+    else delete order.bug;
   } catch (error) {
     notes.querySelector('#problem').textContent = error.message;
     return false;
@@ -107,33 +227,38 @@ function read(f) {
   return true;
 }
 
-// share puts the run into the address: that runs it.
+// Stores the order in the URL. The router then starts the run, unless the URL is unchanged.
 async function share() {
   const to = `#/s/${await pack(order)}`;
-  if (location.hash === to) await play(); else location.hash = to;
+  if (location.hash === to) await play();
+  else location.hash = to;
 }
 
 async function play() {
-  const visit = stage.visit, mine = structuredClone(order); // the form may change the order during the run
+  // Copy the order, because the form can modify it while the simulation is running.
+  const visit = stage.visit;
+  const orderCopy = structuredClone(order);
   try {
-    const of = await stage.simulate(mine);
+    const result = await stage.simulate(orderCopy);
     if (visit !== stage.visit) return;
-    story = of;
+    story = result;
   } catch (error) {
     if (visit === stage.visit) notes.querySelector('#problem').textContent = error.message;
     return;
   }
-  figures.shows = story.hash;
-  const v = notes.querySelector('#verdict');
+  testState.shows = story.hash;
+  const verdictBox = notes.querySelector('#verdict');
   stage.show(story, {
-    order: mine,
+    order: orderCopy,
     from: order.flags ? Math.max(0, story.steps.length - 12) : 0,
     onEnd() {
-      v.className = story.verdict.legal ? 'good' : 'bad';
-      v.innerHTML = `<h2>${story.verdict.legal ? 'All promises were kept.' : 'A promise was broken.'}</h2>${checker(story.verdict)}
-        <p class="judge">${story.events.toLocaleString('en')} events. The same link brings the same ones: <code>${escape(story.hash)}</code></p>`;
-      if (!stage.small()) v.scrollIntoView({ block: 'nearest' });
-      figures.ended = { hash: story.hash, legal: story.verdict.legal };
+      verdictBox.className = story.verdict.legal ? 'good' : 'bad';
+      const title = story.verdict.legal ? 'All guarantees held.' : 'A guarantee was violated.';
+      verdictBox.innerHTML = `<h2>${title}</h2>${checker(story.verdict)}
+        <p class="judge">This run had ${story.events.toLocaleString('en')} events, and its link
+          always replays the same events. Run hash: <code>${escape(story.hash)}</code></p>`;
+      if (!stage.isSmallScreen()) verdictBox.scrollIntoView({ block: 'nearest' });
+      testState.ended = { hash: story.hash, legal: story.verdict.legal };
     },
   });
 }

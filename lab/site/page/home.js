@@ -1,21 +1,35 @@
-// The first page: a card for each experiment, with a sketch of its run and what the reader has found.
+// The home page. It shows a card for each experiment, with a thumbnail of its run and the user's
+// progress.
+
 import { escape } from './text.js';
-import { remembered } from './progress.js';
+import { savedResults } from './progress.js';
 
-// sketch draws the messages of a run without words. Lanes and heights are percentages.
-const sketch = s => `<svg viewBox="0 0 100 44" preserveAspectRatio="none" aria-hidden="true">
-  ${s.lanes.map(x => `<path class="lane" d="M${x} 0V44"/>`).join('')}
-  ${s.lines.map(([kind, x1, y1, x2, y2]) => `<path class="${kind}" d="M${x1} ${y1}L${x2} ${y2}"/>`).join('')}</svg>`;
+const message = ([kind, x1, y1, x2, y2]) => `<path class="${kind}" d="M${x1} ${y1}L${x2} ${y2}"/>`;
 
-export function show(home, list) {
+// Draws a thumbnail of a run's messages, without labels. The coordinates are percentages.
+const sketch = (run) => `<svg viewBox="0 0 100 44" preserveAspectRatio="none"
+  aria-hidden="true">
+  ${run.lanes.map((x) => `<path class="lane" d="M${x} 0V44"/>`).join('')}
+  ${run.lines.map(message).join('')}</svg>`;
+
+function card(experiment) {
+  const { number, topic, title, cells } = experiment;
+  const found = Object.keys(savedResults(number)).length;
+  const dots = Array.from({ length: cells }, (_, i) => `<i class="${i < found ? 'on' : ''}"></i>`);
+  return `<li><a href="#/${number}"><figure>${sketch(experiment.sketch)}</figure>
+    <small>${number} · ${escape(topic)}</small><h2>${escape(title)}</h2>
+    <p class="found" aria-label="${found} of ${cells} runs completed">${dots.join('')}</p>
+  </a></li>`;
+}
+
+export function show(home, experiments) {
   document.title = 'VegaDB laboratory';
   home.innerHTML = `<div class="intro"><h1>What can go wrong between three computers?</h1>
-    <p>Thirteen small experiments with a real distributed database. It runs in your browser: the product's own code, with a network and disks that fail when you say so.
-      Each experiment takes about five minutes. <b>Guess, watch, and then turn the dials.</b></p></div>
-    <ol class="experiments">${list.map(e => {
-      const found = Object.keys(remembered(e.number)).length;
-      return `<li><a href="#/${e.number}"><figure>${sketch(e.sketch)}</figure><small>${e.number} · ${escape(e.topic)}</small><h2>${escape(e.title)}</h2>
-        <p class="found" aria-label="${found} of ${e.cells} found">${Array.from({ length: e.cells }, (_, i) => `<i class="${i < found ? 'on' : ''}"></i>`).join('')}</p></a></li>`;
-    }).join('')}</ol>
-    <p class="more"><a href="#/free">Free play</a>: your own experiment, with a link that replays it.</p>`;
+    <p>Try thirteen short experiments on a real distributed database. VegaDB's own code runs in
+      your browser, with a simulated network and disks that fail when you tell them to. Each
+      experiment takes about five minutes.
+      <b>Make a guess, watch the run, and then change the settings.</b></p></div>
+    <ol class="experiments">${experiments.map(card).join('')}</ol>
+    <p class="more">In <a href="#/free">free play</a>, you can design your own experiment and share
+      a link that replays it.</p>`;
 }

@@ -1,21 +1,29 @@
-// The progress of the simulator's download. It shows in the header, and wherever a reader waits for a run.
-let state; // undefined: nothing is loading
+// Shows the progress of the simulator download, both in the header and wherever the user is waiting
+// for a run.
+// The current download progress, or undefined if nothing is loading.
+let state;
 
-const megabytes = bytes => (bytes / 1e6).toFixed(1);
+const megabytes = (bytes) => (bytes / 1e6).toFixed(1);
 
 function content() {
   if (!state) return '';
   const { loaded, total } = state;
-  const text = loaded === undefined ? 'Waiting for the simulator' : loaded === total ? 'Starting the simulator'
-    : `Loading the simulator: ${megabytes(loaded)}${total ? ` of ${megabytes(total)}` : ''} MB`;
-  return `<span>${text}</span><progress aria-label="Download of the simulator" ${total ? `value="${loaded}" max="${total}"` : ''}></progress>`;
+  const text =
+    loaded === undefined
+      ? 'Waiting for the simulator'
+      : loaded === total
+        ? 'Starting the simulator'
+        : `Loading the simulator: ${megabytes(loaded)}${total ? ` of ${megabytes(total)}` : ''} MB`;
+  const range = total ? `value="${loaded}" max="${total}"` : '';
+  return `<span>${text}</span><progress aria-label="Simulator download" ${range}></progress>`;
 }
 
-// bar is the HTML of a progress bar that keeps itself up to date.
-export const bar = () => `<span class="loading">${content()}</span>`;
+// Returns the HTML for a progress bar, which reportProgress keeps up to date.
+export const progressBar = () => `<span class="loading">${content()}</span>`;
 
-// report sets the bytes that have come, and those of the whole file if the server names them.
-export function report(now) {
-  state = now;
-  for (const e of document.querySelectorAll('.loading')) e.innerHTML = content();
+// Updates all progress bars. progress.loaded is the number of bytes received, and progress.total is
+// the file size if the server sent it. Passing undefined clears the bars.
+export function reportProgress(progress) {
+  state = progress;
+  for (const element of document.querySelectorAll('.loading')) element.innerHTML = content();
 }

@@ -1,12 +1,29 @@
-// Which page is shown follows from what is behind the #: / the experiments, /5 one of them, /free free play, /s/… a run that a link holds.
+// The laboratory's entry point. The URL fragment selects the page:
+//
+//   #/       the list of experiments
+//   #/5      experiment 5
+//   #/free   free play
+//   #/s/...  a run that is encoded in the link
+
 import * as experiment from './experiment.js';
 import * as free from './free.js';
 import * as home from './home.js';
 import * as stage from './stage.js';
 import { escape } from './text.js';
 
-const $ = id => document.getElementById(id);
-const list = fetch('experiments.json').then(answer => answer.json());
+const $ = (id) => document.getElementById(id);
+const experimentList = fetch('experiments.json').then((response) => response.json());
+
+function renderNav(experiments, page) {
+  const current = (isCurrent) => (isCurrent ? 'aria-current="page"' : '');
+  const links = experiments.map(
+    ({ number, title }) => `<a href="#/${number}" title="${escape(title)}"
+      ${current(String(number) === page)}
+      aria-label="Experiment ${number}: ${escape(title)}">${number}</a>`,
+  );
+  links.push(`<a href="#/free" ${current(page === 'free' || page === 's')}>free play</a>`);
+  $('nav').innerHTML = links.join('');
+}
 
 async function route() {
   const [, page = '', packed] = location.hash.split('/');
@@ -17,14 +34,16 @@ async function route() {
   $('home').hidden = page !== '';
   $('bench').hidden = page === '';
   try {
-    list.then(all => { $('nav').innerHTML = all.map(e => `<a href="#/${e.number}" title="${escape(e.title)}" ${String(e.number) === page ? 'aria-current="page"' : ''} aria-label="Experiment ${e.number}: ${escape(e.title)}">${e.number}</a>`)
-      .join('') + `<a href="#/free" ${page === 'free' || page === 's' ? 'aria-current="page"' : ''}>free play</a>`; });
-    if (page === '') home.show($('home'), await list);
+    experimentList.then((all) => renderNav(all, page));
+    if (page === '') home.show($('home'), await experimentList);
     else if (page === 'free' || page === 's') await free.open(packed);
     else await experiment.open(Number(page));
   } catch (error) {
-    $('notes').innerHTML = `<h1>Nothing here</h1><p role="alert">${escape(error.message)}</p><p><a href="#/">All experiments</a></p>`;
+    $('notes').innerHTML = `<h1>Page not found</h1>
+      <p role="alert">${escape(error.message)}</p>
+      <p><a href="#/">All experiments</a></p>`;
   }
 }
+
 addEventListener('hashchange', route);
 route();

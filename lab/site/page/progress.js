@@ -1,11 +1,20 @@
-// What the reader has found so far, kept in this browser. Without storage, for as long as the page is open.
-const key = 'vega-lab';
-let all = {};
-try { all = JSON.parse(localStorage.getItem(key)) ?? {}; } catch { /* no storage, or something else in it */ }
+// Stores the results of the runs that the user has completed in localStorage. If storage is
+// unavailable, the results last only until the page is closed.
+const storageKey = 'vega-lab';
+let results = {};
+try {
+  results = JSON.parse(localStorage.getItem(storageKey)) ?? {};
+} catch {
+  // Storage is unavailable or contains invalid data, so start with no results.
+}
 
-export const remembered = number => all[number] ?? {};
+export const savedResults = (number) => results[number] ?? {};
 
-export function remember(number, dial, found) {
-  (all[number] ??= {})[dial] = found;
-  try { localStorage.setItem(key, JSON.stringify(all)); } catch { /* see above */ }
+export function saveResult(number, cell, result) {
+  (results[number] ??= {})[cell] = result;
+  try {
+    localStorage.setItem(storageKey, JSON.stringify(results));
+  } catch {
+    // Storage is unavailable, so the results remain in memory only.
+  }
 }

@@ -1,53 +1,73 @@
-// The simulator runs in a worker, so that the page stays smooth. The same order brings the same story: each is simulated once.
-// It loads after the page, so that it does not delay the question.
-import { report } from './loading.js';
+// Runs simulations in a web worker, so that the page stays responsive. A simulation turns an order
+// (its input) into a story (a record of what happened). It is deterministic, so stories are cached.
+//
+// The simulator is downloaded after the page has loaded, so that it does not delay the question.
 
-const waiting = new Map(), stories = new Map();
-let worker, count = 0;
+import { reportProgress } from './loading.js';
 
-// Figures, for tests.
-export const figures = window.lab = { runs: [] };
+const pending = new Map();
+const stories = new Map();
+let worker;
+let lastId = 0;
 
-function answered({ data }) {
-  if (data.ready) figures.ready = Math.round(performance.now());
-  if (data.progress || data.ready || data.failed) report(data.progress);
-  const w = waiting.get(data.id);
-  if (!w) return;
-  waiting.delete(data.id);
-  if (data.error) return w.reject(Error(data.error));
-  figures.runs.push(Math.round(data.took));
-  w.resolve(data.story);
+// Timings and results, exposed as window.lab for the browser tests.
+export const testState = (window.lab = { runs: [] });
+
+function onWorkerMessage({ data }) {
+  if (data.ready) testState.ready = Math.round(performance.now());
+  if (data.progress || data.ready || data.failed) reportProgress(data.progress);
+  const request = pending.get(data.id);
+  if (!request) return;
+  pending.delete(data.id);
+  if (data.error) return request.reject(Error(data.error));
+  testState.runs.push(Math.round(data.took));
+  request.resolve(data.story);
 }
 
-// load begins the download of the simulator, once.
-export function load() {
+// Starts downloading the simulator. Later calls do nothing.
+export function loadSimulator() {
   if (worker) return;
   worker = new Worker('worker.js', { type: 'module' });
-  worker.onmessage = answered;
-  report({});
+  worker.onmessage = onWorkerMessage;
+  reportProgress({});
 }
 
 export function run(order) {
   const text = JSON.stringify(order);
-  load();
+  loadSimulator();
   if (!stories.has(text)) {
-    stories.set(text, new Promise((resolve, reject) => {
-      waiting.set(++count, { resolve, reject });
-      worker.postMessage({ id: count, order: text });
-    }));
+    stories.set(
+      text,
+      new Promise((resolve, reject) => {
+        pending.set(++lastId, { resolve, reject });
+        worker.postMessage({ id: lastId, order: text });
+      }),
+    );
   }
   return stories.get(text);
 }
 
-// A link holds its order, packed, behind the #: no server sees it.
-const through = async (bytes, stream) => new Uint8Array(await new Response(new Blob([bytes]).stream().pipeThrough(stream)).arrayBuffer());
+// A shared link contains its order, compressed and base64url-encoded, in the URL fragment. Browsers
+// do not send the fragment to the server.
+const transform = async (bytes, stream) =>
+  new Uint8Array(await new Response(new Blob([bytes]).stream().pipeThrough(stream)).arrayBuffer());
 
 export async function pack(order) {
-  const bytes = await through(new TextEncoder().encode(JSON.stringify(order)), new CompressionStream('deflate-raw'));
-  return btoa(String.fromCharCode(...bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+  const bytes = await transform(
+    new TextEncoder().encode(JSON.stringify(order)),
+    new CompressionStream('deflate-raw'),
+  );
+  return btoa(String.fromCharCode(...bytes))
+    .replaceAll('+', '-')
+    .replaceAll('/', '_')
+    .replaceAll('=', '');
 }
 
 export async function unpack(text) {
-  const bytes = Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), c => c.charCodeAt(0));
-  return JSON.parse(new TextDecoder().decode(await through(bytes, new DecompressionStream('deflate-raw'))));
+  const bytes = Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (c) =>
+    c.charCodeAt(0),
+  );
+  return JSON.parse(
+    new TextDecoder().decode(await transform(bytes, new DecompressionStream('deflate-raw'))),
+  );
 }

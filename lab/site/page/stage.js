@@ -1,134 +1,188 @@
-// The stage: the diagram, the people and nodes above it, and the player that goes through the sentences.
+// The stage plays back a story, which is the record of one simulated run. It consists of the
+// diagram, a row of cards that show the state of each client and node, and a player that steps
+// through the captions.
+
 import { Diagram, lanesOf } from './diagram.js';
-import { bar } from './loading.js';
+import { progressBar } from './loading.js';
 import { Ring } from './ring.js';
-import { figures, run } from './runs.js';
+import { testState, run } from './runs.js';
 import { escape, plain, rich } from './text.js';
 
-const $ = id => document.getElementById(id);
-export const calm = matchMedia('(prefers-reduced-motion: reduce)').matches;
-export const small = () => innerWidth <= 900;
-const speeds = [1, 2, .5];
+const $ = (id) => document.getElementById(id);
+export const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)').matches;
+export const isSmallScreen = () => innerWidth <= 900;
+const speeds = [1, 2, 0.5];
 
-let story, diagram, options, timer, slow, onBreak, step = -1, playing = false, speed = 0, ended = false;
+let story;
+let diagram;
+let options;
+let timer;
+let progressTimer;
+let onAddFault;
+let step = -1;
+let playing = false;
+let speed = 0;
+let ended = false;
 
-// visit changes when the reader goes to another page. A run that arrives afterwards must not be shown.
+// visit is incremented whenever the user navigates to another page. Asynchronous code compares it
+// with an earlier value, so that it can discard results that belong to a previous page.
 export let visit = 0;
 
 export function leave() {
   visit++;
   pause();
-  clearTimeout(slow);
+  clearTimeout(progressTimer);
 }
 
-// clear shows a story's lanes and nothing of what happens. With breaks, a click on a node calls it with the node and the time.
-export function clear(of, hello, breaks) {
-  onBreak = breaks;
+// Shows a story's lanes without any events, along with an introductory caption. If faultHandler is
+// set, clicking a node calls it with the node and the current time.
+export function clear(newStory, intro, faultHandler) {
+  onAddFault = faultHandler;
   pause();
-  story = of;
+  story = newStory;
   step = -1;
   options = {};
   document.body.classList.remove('ran');
   $('stage').classList.remove('soon');
   $('result').hidden = true;
-  if (story) paint();
-  else { diagram = undefined; $('keys').hidden = true; $('diagram').replaceChildren(); $('cards').replaceChildren(); }
+  if (story) {
+    paint();
+  } else {
+    diagram = undefined;
+    $('keys').hidden = true;
+    $('diagram').replaceChildren();
+    $('cards').replaceChildren();
+  }
   $('scroll').scrollTop = 0;
-  $('sentence').innerHTML = `<p>${rich(hello)}</p>`;
+  $('sentence').innerHTML = `<p>${rich(intro)}</p>`;
 }
 
-// simulate runs an order, and says so if that takes a while.
+// Runs a simulation, and shows a progress message if it takes longer than 300 ms.
 export function simulate(order) {
   pause();
-  clearTimeout(slow);
-  const mine = slow = setTimeout(() => { $('sentence').innerHTML = `<p>${figures.ready ? 'Simulating…' : `This run needs the simulator.${bar()}`}</p>`; }, 300);
-  return run(order).finally(() => clearTimeout(mine));
+  clearTimeout(progressTimer);
+  const ownTimer = setTimeout(() => {
+    const text = testState.ready
+      ? 'Simulating…'
+      : `This run will start when the simulator has loaded.${progressBar()}`;
+    $('sentence').innerHTML = `<p>${text}</p>`;
+  }, 300);
+  progressTimer = ownTimer;
+  return run(order).finally(() => clearTimeout(ownTimer));
 }
 
-// show plays a story from a step on. onEnd is called once, at its last sentence. A recorded story lacks the minor messages.
-export function show(of, { order, from = 0, note, onEnd, fast, recorded }) {
+// Plays a story, starting at the step from. onEnd is called once, when playback reaches the last
+// step. recorded indicates a prerecorded story, which omits the minor messages.
+export function show(newStory, { order, from = 0, note, onEnd, fast, recorded }) {
   pause();
-  clearTimeout(slow);
+  clearTimeout(progressTimer);
   if (recorded) $('all').checked = false;
-  story = of;
+  story = newStory;
   step = -1;
   options = { order, from, note, onEnd, fast, recorded };
   ended = false;
   document.body.classList.add('ran');
   paint();
-  if (small()) $('stage').scrollIntoView({ behavior: calm ? 'auto' : 'smooth' });
-  go(from, true);
-  if (calm) go(Infinity); else play();
+  if (isSmallScreen()) $('stage').scrollIntoView({ behavior: reducedMotion ? 'auto' : 'smooth' });
+  goToStep(from, true);
+  if (reducedMotion) goToStep(Infinity);
+  else play();
 }
 
-// keepInView calls a function that changes the notes. On a phone they are above the picture, and would push it away from its reader.
+// Calls change, which modifies the notes, while keeping the stage in the same place on the screen.
+// On a phone the notes are above the stage, so they could otherwise push it out of view.
 export function keepInView(change) {
-  const top = () => $('stage').getBoundingClientRect().top, before = top();
+  const top = () => $('stage').getBoundingClientRect().top;
+  const before = top();
   change();
-  if (small() && before < innerHeight / 2) scrollBy(0, top() - before);
+  if (isSmallScreen() && before < innerHeight / 2) scrollBy(0, top() - before);
 }
 
-// picture is the whole diagram as it is now, for the pages of lab/lessons.
-figures.picture = () => {
+// Returns the entire diagram as SVG. This is used to generate the pictures in lab/lessons.
+testState.picture = () => {
   diagram.render(0, diagram.height);
-  diagram.heads();
+  diagram.labelLanes();
   return $('diagram').outerHTML;
 };
 
 function paint() {
   const box = $('scroll');
-  diagram = new (story.ring ? Ring : Diagram)($('diagram'), story, { width: box.clientWidth, tall: box.clientHeight, all: $('all').checked });
+  diagram = new (story.ring ? Ring : Diagram)($('diagram'), story, {
+    width: box.clientWidth,
+    tall: box.clientHeight,
+    all: $('all').checked,
+  });
   $('slider').max = Math.max(0, story.steps.length - 1);
   $('more').hidden = !!story.ring;
-  keys();
-  $('dots').innerHTML = story.steps.length > 60 ? '' : story.steps.map(s => `<i class="${s.tone ?? ''}"></i>`).join('');
+  renderKeys();
+  $('dots').innerHTML =
+    story.steps.length > 60
+      ? ''
+      : story.steps.map((s) => `<i class="${s.tone ?? ''}"></i>`).join('');
   draw();
 }
 
-// keys offers the keys of a run that has several: the reader can follow one of them.
-function keys() {
-  const all = story.keys ?? [], now = story.only ? story.key : '';
+// If the run uses several keys, renders buttons that let the user follow a single key.
+function renderKeys() {
+  const all = story.keys ?? [];
+  const now = story.only ? story.key : '';
   $('keys').hidden = all.length < 2;
-  $('keys').innerHTML = `Follow ${['', ...all].map(k => `<button data-key="${escape(k)}" aria-pressed="${k === now}" ${options.order ? '' : 'disabled'}>${escape(k || 'all keys')}</button>`).join(' ')}`;
+  const keyButton = (key) => `<button data-key="${escape(key)}" aria-pressed="${key === now}"
+    ${options.order ? '' : 'disabled'}>${escape(key || 'all keys')}</button>`;
+  $('keys').innerHTML = `Follow ${['', ...all].map(keyButton).join(' ')}`;
 }
 
-// follow shows all that happened to a key, and nothing else. '': to all keys.
+// Shows only the events that involve key. An empty string selects all keys.
 async function follow(key) {
-  if (!await replace({ ...options.order, key: key || story.key, only: key !== '' })) return;
+  if (!(await resimulate({ ...options.order, key: key || story.key, only: key !== '' }))) return;
   $('keys').querySelector('[aria-pressed=true]').focus();
-  figures.follows = key;
+  testState.follows = key;
 }
 
-// replace simulates the same scenario again, and shows the same moment of it. False: that has failed, or the reader has gone on.
-async function replace(order) {
-  const was = story, now = story.steps[step]?.t ?? 0;
-  const of = await simulate(order).catch(error => { if (story === was) $('sentence').innerHTML = `<p class="error">${escape(error.message)}</p>`; });
-  if (!of || story !== was) return false;
-  story = of;
+// Simulates the current scenario again with a modified order, and returns to the same point in
+// time. Returns false if the simulation failed or the user has since opened another run.
+async function resimulate(order) {
+  const previous = story;
+  const now = story.steps[step]?.t ?? 0;
+  const newStory = await simulate(order).catch((error) => {
+    if (story === previous) {
+      $('sentence').innerHTML = `<p class="error">${escape(error.message)}</p>`;
+    }
+  });
+  if (!newStory || story !== previous) return false;
+  story = newStory;
   options.recorded = false;
-  step = Math.max(0, of.steps.findLastIndex(s => s.t <= now));
+  step = Math.max(
+    0,
+    newStory.steps.findLastIndex((s) => s.t <= now),
+  );
   paint();
-  go(step, true);
-  figures.simulated = of.hash;
+  goToStep(step, true);
+  testState.simulated = newStory.hash;
   return true;
 }
 
-const until = i => i < 0 ? -Infinity : story.steps[i + 1]?.t ?? Infinity;
+// Returns the time at which step i ends.
+const endTimeOf = (i) => (i < 0 ? -Infinity : (story.steps[i + 1]?.t ?? Infinity));
 
 function draw() {
-  diagram.show(until(step), step);
+  diagram.show(endTimeOf(step), step);
   diagram.render($('scroll').scrollTop, $('scroll').clientHeight);
-  cards();
+  renderCards();
 }
 
-// go shows a step. jump: without scrolling there.
-export function go(i, jump = calm) {
+// Shows step i. If jump is true, the diagram scrolls to the step without animation.
+export function goToStep(i, jump = reducedMotion) {
   if (!document.body.classList.contains('ran')) return;
   step = Math.max(0, Math.min(i, story.steps.length - 1));
-  say(step);
+  showCaption(step);
   $('slider').value = step;
-  const box = $('scroll'), [top, bottom] = [diagram.edges[step], diagram.edges[step + 1]];
-  box.scrollTo({ top: (top + Math.min(bottom, top + box.clientHeight)) / 2 - box.clientHeight * .6, behavior: jump || !playing && story.steps.length > 60 ? 'auto' : 'smooth' });
+  const box = $('scroll');
+  const [top, bottom] = [diagram.edges[step], diagram.edges[step + 1]];
+  box.scrollTo({
+    top: (top + Math.min(bottom, top + box.clientHeight)) / 2 - box.clientHeight * 0.6,
+    behavior: jump || (!playing && story.steps.length > 60) ? 'auto' : 'smooth',
+  });
   draw();
   const last = step === story.steps.length - 1;
   $('result').hidden = !last;
@@ -139,108 +193,219 @@ export function go(i, jump = calm) {
   }
 }
 
-function say(i) {
-  const s = story.steps[i];
-  if (!s) return;
-  $('sentence').innerHTML = `<p>${i > 0 && i === options.from && options.note ? `<small>${escape(options.note)}</small>` : ''}${rich(s.text)}</p>
-    <code>${[story.people.length && `${Math.max(0, s.t).toFixed(1)} ms`, escape(s.code ?? '')].filter(Boolean).join('<br>')}</code>`;
-  $('slider').setAttribute('aria-valuetext', plain(s.text));
+function showCaption(i) {
+  const current = story.steps[i];
+  if (!current) return;
+  const showNote = i > 0 && i === options.from && options.note;
+  const note = showNote ? `<small>${escape(options.note)}</small>` : '';
+  const time = story.people.length && `${Math.max(0, current.t).toFixed(1)} ms`;
+  $('sentence').innerHTML = `<p>${note}${rich(current.text)}</p>
+    <code>${[time, escape(current.code ?? '')].filter(Boolean).join('<br>')}</code>`;
+  $('slider').setAttribute('aria-valuetext', plain(current.text));
 }
 
-// The cards: what each person has been told, and what each node has come to.
-function cards() {
-  const now = {}, end = until(step), terms = new Set(story.states.map(s => s.term)).size > 1;
-  for (const s of story.states) if (!now[s.n] || s.t < end) now[s.n] = s;
+// Renders the cards, which show each client's latest reply and each node's current state.
+function renderCards() {
+  const now = {};
+  const end = endTimeOf(step);
+  const showTerms = new Set(story.states.map((s) => s.term)).size > 1;
+  for (const s of story.states) {
+    if (!now[s.n] || s.t < end) now[s.n] = s;
+  }
   const people = story.people.map((name, i) => {
-    const m = story.marks.findLast(m => m.lane === 101 + i && m.t < end);
-    return `<div class="card client"><h2>${escape(name)}</h2><small>&nbsp;</small><p class="big ${m?.text?.length > 7 ? 'long' : ''}">${{ call: '…', timeout: '?', odd: escape(m?.text), reply: escape(m?.text) }[m?.kind] ?? '&nbsp;'}</p></div>`;
+    const mark = story.marks.findLast((mark) => mark.lane === 101 + i && mark.t < end);
+    const texts = { call: '…', timeout: '?', odd: escape(mark?.text), reply: escape(mark?.text) };
+    const size = mark?.text?.length > 7 ? 'long' : '';
+    return `<div class="card client"><h2>${escape(name)}</h2><small>&nbsp;</small>
+      <p class="big ${size}">${texts[mark?.kind] ?? '&nbsp;'}</p></div>`;
   });
-  const nodes = Array.from({ length: story.nodes }, (_, i) => node(now[i + 1] ?? { n: i + 1, role: 'down', value: '' }, terms));
+  const nodes = Array.from({ length: story.nodes }, (_, i) =>
+    nodeCard(now[i + 1] ?? { n: i + 1, role: 'down', value: '' }, showTerms),
+  );
   $('cards').style.gridTemplateColumns = `repeat(${lanesOf(story).length}, 1fr)`;
   $('cards').innerHTML = people.join('') + nodes.join('');
 }
 
-const roles = { leader: 'leader', seeking: 'no leader', down: 'does not run', spare: 'not in use' };
-const states = { written: 'written', disk: 'on its disk', committed: 'committed' };
+const roles = { leader: 'leader', seeking: 'no leader', down: 'down', spare: 'not in use' };
+const entryStates = { written: 'written', disk: 'on disk', committed: 'committed' };
 
-function node(s, terms) {
-  const snapshot = s.snap ? '<i class="snap" title="snapshot: all before these changes, in one file">▣</i>' : '';
-  const cells = snapshot + (s.log ?? []).map(c => `<i class="${c.is}" title="${states[c.is]}">${escape(c.text).replace(/^(.*) (#\d+)$/, '<b>$1</b> $2')}</i>`).join('');
-  const about = s.about ? escape(s.about) : [roles[s.role], terms && !['down', 'member', 'spare'].includes(s.role) && `<span>term ${s.term}</span>`].filter(Boolean).join(' <span>·</span> ');
-  return `<div class="card ${s.role} n${s.n}"><h2>node ${s.n}</h2><small>${about || '&nbsp;'}</small><p class="big ${s.value.length > 7 ? 'long' : ''}">${['down', 'spare'].includes(s.role) ? '–' : escape(s.value || '–')}</p>
-    ${s.role === 'member' ? `<p class="log">${s.value === '1' ? 'partition' : 'partitions'}</p>` : `<p class="log" aria-label="newest log entries">${cells || (s.role === 'down' ? 'disk: empty' : 'log: empty')}</p>`}
-    ${onBreak ? `<button data-break="${s.n}" aria-label="Break something at node ${s.n}">break…</button>` : ''}</div>`;
+function nodeCard(state, showTerms) {
+  const snapshot = state.snap
+    ? '<i class="snap" title="A snapshot that replaces all earlier entries">▣</i>'
+    : '';
+  const entries = (state.log ?? []).map((entry) => {
+    const label = escape(entry.text).replace(/^(.*) (#\d+)$/, '<b>$1</b> $2');
+    return `<i class="${entry.is}" title="${entryStates[entry.is]}">${label}</i>`;
+  });
+  const cells = snapshot + entries.join('');
+  const about = state.about
+    ? escape(state.about)
+    : [
+        roles[state.role],
+        showTerms &&
+          !['down', 'member', 'spare'].includes(state.role) &&
+          `<span>term ${state.term}</span>`,
+      ]
+        .filter(Boolean)
+        .join(' <span>·</span> ');
+  const value = ['down', 'spare'].includes(state.role) ? '–' : escape(state.value || '–');
+  const emptyLog = state.role === 'down' ? 'disk: empty' : 'log: empty';
+  const log =
+    state.role === 'member'
+      ? `<p class="log">${state.value === '1' ? 'partition' : 'partitions'}</p>`
+      : `<p class="log" aria-label="Latest log entries">${cells || emptyLog}</p>`;
+  const faultButton = `<button data-break="${state.n}"
+    aria-label="Add a fault at node ${state.n}">break…</button>`;
+  return `<div class="card ${state.role} n${state.n}"><h2>node ${state.n}</h2>
+    <small>${about || '&nbsp;'}</small>
+    <p class="big ${state.value.length > 7 ? 'long' : ''}">${value}</p>
+    ${log}
+    ${onAddFault ? faultButton : ''}</div>`;
 }
 
 function play() {
-  if (step === story.steps.length - 1) go(0);
+  if (step === story.steps.length - 1) goToStep(0);
   playing = true;
-  // As long as it takes to read the sentence.
-  const pace = () => (900 + $('sentence').firstChild.textContent.length * 24) * (options.fast ? .7 : 1) / speeds[speed];
-  const on = () => { go(step + 1); if (playing) timer = setTimeout(on, pace()); };
-  timer = setTimeout(on, pace());
-  button();
+  // Show each step for long enough to read its caption.
+  const delayMs = () =>
+    ((900 + $('sentence').firstChild.textContent.length * 24) * (options.fast ? 0.7 : 1)) /
+    speeds[speed];
+  const advance = () => {
+    goToStep(step + 1);
+    if (playing) timer = setTimeout(advance, delayMs());
+  };
+  timer = setTimeout(advance, delayMs());
+  renderPlayButton();
 }
 
 export function pause() {
   playing = false;
   clearTimeout(timer);
-  button();
+  renderPlayButton();
 }
 
-function button() {
-  $('play').innerHTML = `<svg viewBox="0 0 20 20"><path d="${playing ? 'M5 4h4v12H5zM11 4h4v12h-4z' : 'M5 3l12 7l-12 7z'}"/></svg>`;
+function renderPlayButton() {
+  const icon = playing ? 'M5 4h4v12H5zM11 4h4v12h-4z' : 'M5 3l12 7l-12 7z';
+  $('play').innerHTML = `<svg viewBox="0 0 20 20"><path d="${icon}"/></svg>`;
   $('play').setAttribute('aria-label', playing ? 'Pause' : 'Play');
   $('play').title = `${playing ? 'Pause' : 'Play'} (space)`;
 }
 
-// Controls.
-$('keys').onclick = e => { if (e.target.dataset.key !== undefined) follow(e.target.dataset.key); };
-const then = f => () => { pause(); f(); };
-$('play').onclick = () => playing ? pause() : play();
-$('back').onclick = then(() => go(step - 1));
-$('next').onclick = then(() => go(step + 1));
-$('slider').oninput = e => { pause(); go(Number(e.target.value)); };
-$('speed').onclick = () => { speed = (speed + 1) % speeds.length; $('speed').textContent = { 1: '1×', 2: '2×', .5: '½×' }[speeds[speed]]; };
-$('all').onchange = () => { if (options.recorded) replace(options.order); else if (story) { paint(); go(step); } };
-$('result').onclick = () => ($('verdict') ?? $('notes')).scrollIntoView({ behavior: calm ? 'auto' : 'smooth', block: 'start' });
+// Event handlers for the player's controls.
+$('keys').onclick = (e) => {
+  if (e.target.dataset.key !== undefined) follow(e.target.dataset.key);
+};
+
+const afterPause = (f) => () => {
+  pause();
+  f();
+};
+
+$('play').onclick = () => (playing ? pause() : play());
+$('back').onclick = afterPause(() => goToStep(step - 1));
+$('next').onclick = afterPause(() => goToStep(step + 1));
+$('slider').oninput = (e) => {
+  pause();
+  goToStep(Number(e.target.value));
+};
+
+$('speed').onclick = () => {
+  speed = (speed + 1) % speeds.length;
+  $('speed').textContent = { 1: '1×', 2: '2×', 0.5: '½×' }[speeds[speed]];
+};
+
+$('all').onchange = () => {
+  if (options.recorded) {
+    resimulate(options.order);
+  } else if (story) {
+    paint();
+    goToStep(step);
+  }
+};
+
+$('result').onclick = () =>
+  ($('verdict') ?? $('notes')).scrollIntoView({
+    behavior: reducedMotion ? 'auto' : 'smooth',
+    block: 'start',
+  });
+
 $('scroll').onscroll = () => diagram?.render($('scroll').scrollTop, $('scroll').clientHeight);
 
-// Pointing at an event explains it, and pointing elsewhere shows the sentence of that part. A click goes there.
-const pointed = e => diagram && step >= 0 ? diagram.stepAt(e.clientY - $('diagram').getBoundingClientRect().top) : -1;
-$('diagram').onpointermove = e => {
+// Hovering over an event shows its description, and hovering elsewhere shows the caption of the
+// step under the pointer. Clicking jumps to that step.
+const stepUnderPointer = (e) =>
+  diagram && step >= 0 ? diagram.stepAt(e.clientY - $('diagram').getBoundingClientRect().top) : -1;
+
+$('diagram').onpointermove = (e) => {
   if (playing || e.pointerType === 'touch') return;
-  const i = pointed(e);
-  diagram?.cover(diagram.hover, i <= step ? i : -1);
+  const i = stepUnderPointer(e);
+  diagram?.highlight(diagram.hover, i <= step ? i : -1);
   const event = e.target.closest('[data-says]');
   if (event) $('sentence').innerHTML = `<p>${escape(event.dataset.says)}</p>`;
-  else if (i >= 0 && i <= step) say(i);
+  else if (i >= 0 && i <= step) showCaption(i);
 };
-$('diagram').onpointerleave = () => { if (diagram && step >= 0 && !playing) { diagram.cover(diagram.hover, -1); say(step); } };
-$('diagram').onclick = e => {
-  const i = pointed(e), node = onBreak && diagram?.nodeAt(e.clientX - $('diagram').getBoundingClientRect().left);
-  if (node) breakAt(node, i);
-  else if (i >= 0) { pause(); go(i); }
-};
-const breakable = e => Number(e.target.closest('.card')?.querySelector('[data-break]')?.dataset.break);
-$('cards').onpointerdown = e => { if (breakable(e)) pause(); }; // or else the next step may replace the button during the click
-$('cards').onclick = e => { if (breakable(e)) breakAt(breakable(e), step); };
 
-// breakAt offers a fault that begins just before a step.
-function breakAt(node, i) {
+$('diagram').onpointerleave = () => {
+  if (diagram && step >= 0 && !playing) {
+    diagram.highlight(diagram.hover, -1);
+    showCaption(step);
+  }
+};
+
+$('diagram').onclick = (e) => {
+  const i = stepUnderPointer(e);
+  const node = onAddFault && diagram?.nodeAt(e.clientX - $('diagram').getBoundingClientRect().left);
+  if (node) {
+    openFaultMenu(node, i);
+  } else if (i >= 0) {
+    pause();
+    goToStep(i);
+  }
+};
+
+const clickedNode = (e) =>
+  Number(e.target.closest('.card')?.querySelector('[data-break]')?.dataset.break);
+// Pause on pointerdown, because otherwise the next step could replace the button in mid-click.
+$('cards').onpointerdown = (e) => {
+  if (clickedNode(e)) pause();
+};
+
+$('cards').onclick = (e) => {
+  if (clickedNode(e)) openFaultMenu(clickedNode(e), step);
+};
+
+// Opens the fault menu for a node, with a start time just before step i.
+function openFaultMenu(node, i) {
   pause();
-  onBreak(node, Math.max(0, Math.floor(story.steps[i]?.t ?? 0) - 1));
+  onAddFault(node, Math.max(0, Math.floor(story.steps[i]?.t ?? 0) - 1));
 }
 
-addEventListener('keydown', e => {
-  if (step < 0 || $('menu').open || e.target.matches('input, textarea, select') || e.ctrlKey || e.metaKey || e.altKey) return;
-  if (e.key === 'ArrowRight') $('next').click();
-  else if (e.key === 'ArrowLeft') $('back').click();
-  else if (e.key === ' ' && !e.target.matches('button, a, summary')) { e.preventDefault(); $('play').click(); }
+addEventListener('keydown', (e) => {
+  if (
+    step < 0 ||
+    $('menu').open ||
+    e.target.matches('input, textarea, select') ||
+    e.ctrlKey ||
+    e.metaKey ||
+    e.altKey
+  ) {
+    return;
+  }
+  if (e.key === 'ArrowRight') {
+    $('next').click();
+  } else if (e.key === 'ArrowLeft') {
+    $('back').click();
+  } else if (e.key === ' ' && !e.target.matches('button, a, summary')) {
+    e.preventDefault();
+    $('play').click();
+  }
 });
 
 let width;
 new ResizeObserver(([{ contentRect: r }]) => {
-  if (story && r.width && r.width !== width) { paint(); if (step >= 0) go(step); }
+  if (story && r.width && r.width !== width) {
+    paint();
+    if (step >= 0) goToStep(step);
+  }
   width = r.width;
 }).observe($('scroll'));

@@ -1,14 +1,27 @@
-// Words from a run or a link are a stranger's: they are escaped here, and nowhere else is HTML made of them.
-export const escape = s => String(s).replace(/[&<>"']/g, c => `&#${c.charCodeAt(0)};`);
+// Helpers that convert text to HTML. Text from a run or a link is untrusted, so it must be escaped
+// by these functions before it is inserted into the page.
+export const escape = (text) => String(text).replace(/[&<>"']/g, (c) => `&#${c.charCodeAt(0)};`);
 
-// rich shows **bold** and `code`.
-export const rich = s => escape(s).replace(/\*\*(.+?)\*\*/g, '<b>$1</b>').replace(/`(.+?)`/g, '<code>$1</code>');
+// Escapes text and converts **bold** and `code` markup to HTML.
+export const rich = (text) =>
+  escape(text)
+    .replace(/\*\*(.+?)\*\*/g, '<b>$1</b>')
+    .replace(/`(.+?)`/g, '<code>$1</code>');
 
-// plain is the same without either.
-export const plain = s => s.replace(/\*\*|`/g, '');
+// Removes **bold** and `code` markup from text.
+export const plain = (text) => text.replace(/\*\*|`/g, '');
 
-// link opens a URL, or a file of the checkout that the laboratory was built from.
-export const link = (to, text) => `<a href="${escape(to.includes('://') ? to : `source.html#${to}`)}" target="_blank">${text}</a>`;
+// Returns a link to a URL, or to a file in the source tree that the laboratory was built from.
+export function link(to, html) {
+  const href = to.includes('://') ? to : `source.html#${to}`;
+  return `<a href="${escape(href)}" target="_blank">${html}</a>`;
+}
 
-// options is the content of a select element.
-export const options = (list, now) => Object.entries(list).map(([v, text]) => `<option value="${escape(v)}" ${v === String(now ?? '') ? 'selected' : ''}>${escape(text)}</option>`).join('');
+// Returns the option elements for a select element. choices maps each value to its label.
+export function options(choices, selectedValue) {
+  const option = ([value, label]) => {
+    const selected = value === String(selectedValue ?? '') ? 'selected' : '';
+    return `<option value="${escape(value)}" ${selected}>${escape(label)}</option>`;
+  };
+  return Object.entries(choices).map(option).join('');
+}

@@ -9,8 +9,12 @@ queue.process(async (job) => {
   job.reportProgress(50);
   return job.data.x + 1;
 });
-const run = async (job) => { await job.save(); return once(job, 'succeeded'); };
-const job = queue.createJob({ x: 1 }), progress = once(job, 'progress');
+const run = async (job) => {
+  await job.save();
+  return once(job, 'succeeded');
+};
+const job = queue.createJob({ x: 1 });
+const progress = once(job, 'progress');
 equal('result', await run(job), 2);
 equal('progress', await progress, 50);
 equal('delayed', await run(queue.createJob({ x: 2 }).delayUntil(Date.now() + 200)), 3);

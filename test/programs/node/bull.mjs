@@ -10,5 +10,12 @@ queue.process(async (job) => {
 equal('result', await (await queue.add({ x: 21 })).finished(), 42);
 equal('delayed', await (await queue.add({ x: 1 }, { delay: 200 })).finished(), 2);
 equal('repeated', await (await queue.add({ x: 2, fail: true }, { attempts: 2 })).finished(), 4);
-equal('counts', await queue.getJobCounts(), { waiting: 0, active: 0, completed: 3, failed: 0, delayed: 0, paused: 0 });
+equal('counts', await queue.getJobCounts(), {
+  waiting: 0,
+  active: 0,
+  completed: 3,
+  failed: 0,
+  delayed: 0,
+  paused: 0,
+});
 done();

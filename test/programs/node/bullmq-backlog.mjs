@@ -1,25 +1,38 @@
-// The bulk operations of BullMQ on a backlog, while a worker runs. The argument is the number of jobs.
+// Runs BullMQ's bulk operations on a large backlog while a worker is processing jobs. The
+// command-line argument is the number of jobs.
 import { equal, done, host, port, sleep } from './check.mjs';
 import { Queue, Worker } from 'bullmq';
 import Redis from 'ioredis';
 
-const jobs = Number(process.argv[2]), step = 1000;
+const jobs = Number(process.argv[2]);
+const step = 1000;
 const connection = { host, port, maxRetriesPerRequest: null };
-const queue = new Queue('mail', { connection }), redis = new Redis(connection);
+const queue = new Queue('mail', { connection });
+const redis = new Redis(connection);
 const data = 'x'.repeat(1500);
 
-// Copies of one job in each state are much faster than adding and running all of them.
+// Build the backlog by copying one job into each state, which is much faster than adding and
+// running every job.
 const first = queue.toKey((await queue.add('mail', data)).id);
 const copy = "for _, id in ipairs(ARGV) do redis.call('COPY', KEYS[1], 'bull:mail:' .. id) end";
 for (const [state, share] of Object.entries({ delayed: 0.2, failed: 0.2, completed: 0.6 })) {
   for (let n = 0; n < jobs * share; n += step) {
-    const ids = Array.from({ length: step }, (_, i) => state + (n + i)), key = queue.toKey(state);
+    const ids = Array.from({ length: step }, (_, i) => state + (n + i));
+    const key = queue.toKey(state);
     await redis.eval(copy, 1, first, ids);
-    const score = state === 'delayed' ? (Date.now() + 3600_000) * 4096 : 1; // the low 12 bits are a counter
-    await redis.zadd(key, ids.flatMap((id) => [score, id]));
+    // BullMQ uses the low 12 bits of a delayed job's score as a counter.
+    const score = state === 'delayed' ? (Date.now() + 3600_000) * 4096 : 1;
+    await redis.zadd(
+      key,
+      ids.flatMap((id) => [score, id]),
+    );
   }
 }
-equal('backlog', await queue.getJobCountByTypes('wait', 'failed', 'completed', 'delayed') > jobs, true);
+equal(
+  'backlog',
+  (await queue.getJobCountByTypes('wait', 'failed', 'completed', 'delayed')) > jobs,
+  true,
+);
 
 const errors = [];
 const worker = new Worker('mail', () => sleep(200), { connection, concurrency: 2 });
@@ -32,9 +45,9 @@ await queue.retryJobs();
 equal('retry all', await queue.getFailedCount(), 0);
 equal('clean', (await queue.clean(0, jobs / 10)).length >= jobs / 10, true);
 
-// The script that finishes this job deletes half of the backlog.
+// The Lua script that completes this job also deletes half of the backlog.
 await queue.add('prune', '', { lifo: true, removeOnComplete: { count: 10 } });
-while (errors.length === 0 && await queue.getCompletedCount() > step) await sleep(100);
+while (errors.length === 0 && (await queue.getCompletedCount()) > step) await sleep(100);
 equal('removeOnComplete', errors, []);
 await queue.drain();
 equal('drain', await queue.getWaitingCount(), 0);

@@ -1,10 +1,13 @@
-// cache-manager: a function's result is cached, deleted, cleared
+// cache-manager: caching a function's result, deleting it, clearing the cache
 import { equal, done, url } from './check.mjs';
 import { createCache } from 'cache-manager';
 import { Keyv } from 'keyv';
 import KeyvRedis from '@keyv/redis';
 
-const cache = createCache({ stores: [new Keyv({ store: new KeyvRedis(url), throwOnErrors: true })], ttl: 60000 });
+const cache = createCache({
+  stores: [new Keyv({ store: new KeyvRedis(url), throwOnErrors: true })],
+  ttl: 60000,
+});
 let calls = 0;
 const load = () => cache.wrap('k', async () => ({ call: ++calls }));
 await load();

@@ -1,9 +1,10 @@
-// What the cluster clients share: the address of a first node, and the check.
+// The seed node address and the test scenario that all cluster client programs share.
 import { equal, done, sleep, host, port } from './check.mjs';
 
 export const seed = { host, port };
 
-// A cluster client gives up before a new leader is elected, so the application repeats the command.
+// Cluster clients stop retrying before a new leader is elected, so the application has to retry the
+// command itself.
 async function repeat(command) {
   for (const end = Date.now() + 30000; ; await sleep(100)) {
     try {

@@ -4,8 +4,15 @@ import { Redis } from 'ioredis';
 
 const c = new Redis(port, host);
 equal('set', await c.set('a', 1, 'EX', 60), 'OK');
-equal('pipeline', await c.pipeline().incr('a').set('b', 'x').mget('a', 'b').exec(), [[null, 2], [null, 'OK'], [null, ['2', 'x']]]);
-equal('multi', await c.multi().incr('a').get('b').exec(), [[null, 3], [null, 'x']]);
+equal('pipeline', await c.pipeline().incr('a').set('b', 'x').mget('a', 'b').exec(), [
+  [null, 2],
+  [null, 'OK'],
+  [null, ['2', 'x']],
+]);
+equal('multi', await c.multi().incr('a').get('b').exec(), [
+  [null, 3],
+  [null, 'x'],
+]);
 c.defineCommand('add', { numberOfKeys: 1, lua: `return redis.call('INCRBY', KEYS[1], ARGV[1])` });
 equal('script', await c.add('a', 4), 7);
 

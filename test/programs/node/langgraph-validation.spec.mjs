@@ -1,4 +1,4 @@
-// The tests that langgraph-validation.mjs runs.
+// Defines the test suite that langgraph-validation.mjs runs.
 import { RedisSaver } from '@langchain/langgraph-checkpoint-redis';
 import { validate } from '@langchain/langgraph-checkpoint-validation';
 import { createClient } from 'redis4';

@@ -17,10 +17,19 @@ for (const RESP of [2, 3]) {
     },
     { ON: 'HASH', PREFIX: 'h:' },
   );
-  await redis.ft.create('j', { '$.name': { type: 'TEXT', AS: 'name' }, '$.age': { type: 'NUMERIC', AS: 'age' } }, { ON: 'JSON', PREFIX: 'j:' });
+  await redis.ft.create(
+    'j',
+    { '$.name': { type: 'TEXT', AS: 'name' }, '$.age': { type: 'NUMERIC', AS: 'age' } },
+    { ON: 'JSON', PREFIX: 'j:' },
+  );
   const floats = (...v) => Buffer.from(new Float32Array(v).buffer);
   for (let n = 0; n < 12; n++) {
-    await redis.hSet(`h:${n}`, { name: `rex ${n}`, kind: n % 2 ? 'dog' : 'cat', age: n, v: floats(n, 0) });
+    await redis.hSet(`h:${n}`, {
+      name: `rex ${n}`,
+      kind: n % 2 ? 'dog' : 'cat',
+      age: n,
+      v: floats(n, 0),
+    });
     await redis.json.set(`j:${n}`, '$', { name: `ann ${n}`, age: n });
   }
   await test('default limit', [12, 10], async () => {
@@ -28,29 +37,57 @@ for (const RESP of [2, 3]) {
     return [r.total, r.documents.length];
   });
   await test('sort', ['h:11'], async () =>
-    (await redis.ft.search('h', '@kind:{dog}', { SORTBY: { BY: 'age', DIRECTION: 'DESC' }, LIMIT: { from: 0, size: 1 } })).documents.map((d) => d.id),
+    (
+      await redis.ft.search('h', '@kind:{dog}', {
+        SORTBY: { BY: 'age', DIRECTION: 'DESC' },
+        LIMIT: { from: 0, size: 1 },
+      })
+    ).documents.map((d) => d.id),
   );
-  await test('JSON', { name: 'ann 3', age: 3 }, async () => (await redis.ft.search('j', '@age:[$n $n]', { PARAMS: { n: 3 } })).documents[0].value);
-  await test('no content', ['h:3'], async () => (await redis.ft.searchNoContent('h', '@age:[3 3]')).documents);
+  await test(
+    'JSON',
+    { name: 'ann 3', age: 3 },
+    async () =>
+      (await redis.ft.search('j', '@age:[$n $n]', { PARAMS: { n: 3 } })).documents[0].value,
+  );
+  await test(
+    'no content',
+    ['h:3'],
+    async () => (await redis.ft.searchNoContent('h', '@age:[3 3]')).documents,
+  );
   await test('KNN', ['0', '1'], async () =>
-    (await redis.ft.search('h', '*=>[KNN 2 @v $q AS d]', { PARAMS: { q: floats(0, 0) }, SORTBY: 'd', RETURN: ['d'] })).documents.map(
-      (d) => d.value.d,
-    ),
+    (
+      await redis.ft.search('h', '*=>[KNN 2 @v $q AS d]', {
+        PARAMS: { q: floats(0, 0) },
+        SORTBY: 'd',
+        RETURN: ['d'],
+      })
+    ).documents.map((d) => d.value.d),
   );
   await test(
     'aggregate',
     '5.5',
     async () =>
-      (await redis.ft.aggregate('j', '*', { STEPS: [{ type: 'GROUPBY', REDUCE: [{ type: 'AVG', property: '@age', AS: 'mean' }] }] })).results[0].mean,
+      (
+        await redis.ft.aggregate('j', '*', {
+          STEPS: [{ type: 'GROUPBY', REDUCE: [{ type: 'AVG', property: '@age', AS: 'mean' }] }],
+        })
+      ).results[0].mean,
   );
   await test('cursor', 12, async () => {
-    let page = await redis.ft.aggregateWithCursor('j', '*', { LOAD: '@age', COUNT: 5 }),
-      rows = page.results.length;
-    for (let i = 0; i < 9 && +page.cursor; i++) rows += (page = await redis.ft.cursorRead('j', page.cursor)).results.length;
+    let page = await redis.ft.aggregateWithCursor('j', '*', { LOAD: '@age', COUNT: 5 });
+    let rows = page.results.length;
+    for (let i = 0; i < 9 && +page.cursor; i++) {
+      rows += (page = await redis.ft.cursorRead('j', page.cursor)).results.length;
+    }
     return rows;
   });
   await test('info', 12, async () => +(await redis.ft.info('h')).num_docs);
   await test('list', ['h', 'j'], async () => [...(await redis.ft._list())].sort());
-  await test('pipeline', 12, async () => (await redis.multi().ft.search('h', '*').execAsPipeline())[0].total);
+  await test(
+    'pipeline',
+    12,
+    async () => (await redis.multi().ft.search('h', '*').execAsPipeline())[0].total,
+  );
 }
 finish();

@@ -1,5 +1,7 @@
 // redis-om: queries on all kinds of fields, on hashes and on JSON
-// "quirk" marks what the library also does with Redis, whether or not it is right.
+//
+// A check named "quirk" covers behavior that the library also shows with Redis, even if that
+// behavior is arguably wrong.
 import { Repository, Schema } from 'redis-om';
 import { createClient } from 'redis4';
 import { url } from './check.mjs';
@@ -23,7 +25,8 @@ for (const dataStructure of ['HASH', 'JSON']) {
   );
   const albums = new Repository(schema, redis);
   const test = (name, ...rest) => check(`${dataStructure} ${name}`, ...rest);
-  // It drops the index first, and forgives only the exact text "Unknown index name".
+  // The library drops the index first, and ignores a failure only if the error message is exactly
+  // "Unknown index name".
   await test('first createIndex', 'done', async () => {
     await albums.createIndex();
     return 'done';
@@ -40,8 +43,16 @@ for (const dataStructure of ['HASH', 'JSON']) {
     at,
     place: { longitude: 10, latitude: 50 },
   });
-  for (let n = 0; n < 24; n++)
-    await albums.save({ artist: n ? 'other' : '', title: `song ${n}`, year: 2000 + n, genres: ['pop'], sold: false, at: new Date(+at + n + 1) });
+  for (let n = 0; n < 24; n++) {
+    await albums.save({
+      artist: n ? 'other' : '',
+      title: `song ${n}`,
+      year: 2000 + n,
+      genres: ['pop'],
+      sold: false,
+      at: new Date(+at + n + 1),
+    });
+  }
   const where = (field) => albums.search().where(field);
   for (const [name, want, search] of [
     ['punctuation', 1, where('artist').eq('a-b.c:d@e f')],
@@ -60,13 +71,24 @@ for (const dataStructure of ['HASH', 'JSON']) {
     ['radius', 1, where('place').inRadius((c) => c.origin(10, 50).radius(5).miles)],
     ['not, and', 1, where('artist').not.eq('other').and('sold').true()],
     ['text, or', 2, where('title').match('butterfly').or('year').eq(2005)],
-  ])
+  ]) {
     await test(name, want, () => search.return.count());
-  await test('all, in pages of 10', 25, async () => new Set((await albums.search().return.all()).map((a) => a.year)).size);
+  }
+  await test(
+    'all, in pages of 10',
+    25,
+    async () => new Set((await albums.search().return.all()).map((a) => a.year)).size,
+  );
   await test('all ids', 25, async () => new Set(await albums.search().return.allIds()).size);
-  await test('sorted page', [2021, 2020], async () => (await albums.search().sortDescending('year').return.page(2, 2)).map((a) => a.year));
+  await test('sorted page', [2021, 2020], async () =>
+    (await albums.search().sortDescending('year').return.page(2, 2)).map((a) => a.year),
+  );
   await test('minimum', at, async () => (await albums.search().return.min('at')).at);
-  await test('quirk: an empty string', /^error: .*Syntax error/, () => where('artist').eq('').return.count());
-  await test('a phrase with a stop word, which Redis refuses', 1, () => where('title').matchExact('the running').return.count());
+  await test('quirk: an empty string', /^error: .*Syntax error/, () =>
+    where('artist').eq('').return.count(),
+  );
+  await test('a phrase with a stop word, which Redis refuses', 1, () =>
+    where('title').matchExact('the running').return.count(),
+  );
 }
 finish();

@@ -1,14 +1,22 @@
-// Pushes numbers to a list through Sentinel, with the options that the docs recommend. See ../sentinel.go.
+// Pushes numbers onto a list through Sentinel, using the client options that the documentation
+// recommends. See ../sentinel.go.
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const [library, list, ...addresses] = process.argv.slice(2);
-const sentinels = addresses.map((address) => address.split(':')).map(([host, port]) => ({ host, port: Number(port) }));
+const sentinels = addresses
+  .map((address) => address.split(':'))
+  .map(([host, port]) => ({ host, port: Number(port) }));
 const report = (error) => console.log(String(error));
 
 let push;
 if (library === 'ioredis') {
   const { Redis } = await import('ioredis');
-  const client = new Redis({ name: 'mymaster', sentinels, failoverDetector: true, sentinelCommandTimeout: 3000 });
+  const client = new Redis({
+    name: 'mymaster',
+    sentinels,
+    failoverDetector: true,
+    sentinelCommandTimeout: 3000,
+  });
   client.on('error', report);
   push = (number) => client.rpush(list, number);
 } else {
@@ -24,6 +32,9 @@ if (library === 'ioredis') {
 }
 
 for (let number = 1; ; number++) {
-  await push(String(number)).then(() => console.log(`ok ${number}`), (error) => console.log(`write failed: ${error}`));
+  await push(String(number)).then(
+    () => console.log(`ok ${number}`),
+    (error) => console.log(`write failed: ${error}`),
+  );
   await sleep(10);
 }

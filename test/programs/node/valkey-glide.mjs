@@ -6,5 +6,9 @@ const c = await GlideClient.createClient({ addresses: [{ host, port }], requestT
 await c.set('a', '1');
 equal('incr', await c.incr('a'), 2);
 equal('transaction', await c.exec(new Batch(true).incrBy('a', 3).get('a'), true), [5, '5']);
-equal('script', await c.invokeScript(new Script(`return {KEYS[1], redis.call('GET', KEYS[1])}`), { keys: ['a'] }), ['a', '5']);
+equal(
+  'script',
+  await c.invokeScript(new Script(`return {KEYS[1], redis.call('GET', KEYS[1])}`), { keys: ['a'] }),
+  ['a', '5'],
+);
 done();

@@ -1,56 +1,135 @@
-// Hot keys and slow requests of all nodes.
-import { h, put, renew, table } from './dom.js';
-import { clock, rate, seconds } from './format.js';
-import { every, get } from './server.js';
+// The Activity page, which shows the hot keys and slow requests from all nodes.
 
-const hot = h('section', { class: 'card hot' }), slow = h('section', { class: 'card slow' });
-let began;
+import { h, setChildren, patchChildren, table } from './dom.js';
+import { timeOfDay, rate, seconds } from './format.js';
+import { poll, get } from './server.js';
+
+const hot = h('section', { class: 'card hot' });
+const slow = h('section', { class: 'card slow' });
+let openedAt;
 
 export function open(page) {
-  if (!page.firstChild) put(page, h('div', { class: 'bar' }, h('h1', {}, 'Activity')), slow, hot);
-  began = Date.now();
-  return every(2000, () => Promise.all([lookAtHot(), lookAtSlow()]));
+  if (!page.firstChild) {
+    setChildren(page, h('div', { class: 'bar' }, h('h1', {}, 'Activity')), slow, hot);
+  }
+  openedAt = Date.now();
+  return poll(2000, () => Promise.all([refreshHotKeys(), refreshSlowRequests()]));
 }
 
-// merge adds up the hot keys of the nodes' reports.
+// Sums the hot key rates across the nodes' reports, and returns the 25 busiest keys.
 function merge(reports) {
   const hot = new Map();
-  for (const k of Object.values(reports).flatMap(r => r.hot ?? [])) {
-    const { reads = 0, writes = 0 } = hot.get(k.key) ?? {};
-    hot.set(k.key, { ...k, reads: reads + k.reads, writes: writes + k.writes });
+  for (const key of Object.values(reports).flatMap((r) => r.hot ?? [])) {
+    const { reads = 0, writes = 0 } = hot.get(key.key) ?? {};
+    hot.set(key.key, { ...key, reads: reads + key.reads, writes: writes + key.writes });
   }
   return [...hot.values()].sort((a, b) => b.reads + b.writes - a.reads - a.writes).slice(0, 25);
 }
 
-async function lookAtHot() {
+async function refreshHotKeys() {
   let keys;
-  try { keys = merge(await get('/console/activity')); } catch { return; }
-  const most = Math.max(...keys.map(k => k.reads + k.writes), 1);
-  const bar = k => { const e = h('i'); e.style.width = `${(k.reads + k.writes) / most * 100}%`; return h('span', { class: 'progress' }, e); };
-  renew(hot, h('h2', { title: 'Estimated from one in 16 commands during the last seconds' }, 'Hot keys'), table(['key', '', '#reads/s', '#writes/s'], keys.map(k => [h('code', { class: 'name' }, k.name), bar(k), rate(k.reads), rate(k.writes)]),
-    { cards: true, widths: [46, 22, 16, 16], empty: Date.now() - began < 5000 ? 'Counting…' : 'Clients use no keys now.' }));
-}
-
-// slowRow shows a request that stands for r.times similar ones.
-function slowRow(r) {
-  const keys = [...(r.keys ?? []).map(k => k.name), ...r.more_keys ? ['…'] : []].join(' ');
-  const runs = r.attempts ? [seconds(r.running_seconds), seconds(r.waiting_seconds), r.attempts] : ['–', '–', '–'];
-  return [clock(r.time_ms), [r.command, r.times > 1 && h('small', {}, ` × ${r.times}`)], h('code', {}, r.scripts?.join(' ') ?? '–'), h('code', {}, keys || '–'),
-    seconds(r.seconds), ...runs, [r.node, r.ran_at && ` → ${r.ran_at}`], r.forwarded ? 'another node' : r.client_addr];
-}
-
-async function lookAtSlow() {
-  let all;
-  try { all = await get('/console/slow'); } catch { return; }
-  const identity = r => JSON.stringify([r.command, r.scripts, r.keys, r.node, r.client_addr]);
-  const alike = []; // a pause of the disk delays many commands at once
-  for (const r of all?.requests ?? []) {
-    const last = alike.at(-1);
-    if (!last || identity(last) !== identity(r) || last.time_ms - r.time_ms >= 1000) alike.push({ ...r, times: 1 });
-    else alike[alike.length - 1] = { ...r.seconds > last.seconds ? r : last, times: last.times + 1 };
+  try {
+    keys = merge(await get('/console/activity'));
+  } catch {
+    return;
   }
-  renew(slow, h('h2', { title: 'You see only keys that you may use' }, 'Slow requests'),
-    Object.entries(all?.missing ?? {}).map(([node, why]) => h('p', { class: 'odd missing' }, `Node ${node} is missing: ${why}.`)),
-    table(['time', 'command', 'script or function', 'keys', '#took', '#running', '#waiting', '#attempts', 'node', 'client'], alike.filter((r, i) => i < 128 || r.running_seconds > r.waiting_seconds).map(slowRow),
-      { cards: true, widths: [7, 9, 16, 17, 7, 7, 7, 7, 12, 11], empty: all ? 'No request was slow since the start.' : 'You need the permission to run SLOWLOG GET.' }));
+  const maxRate = Math.max(...keys.map((key) => key.reads + key.writes), 1);
+  const bar = (key) => {
+    const element = h('i');
+    element.style.width = `${((key.reads + key.writes) / maxRate) * 100}%`;
+    return h('span', { class: 'progress' }, element);
+  };
+  patchChildren(
+    hot,
+    h(
+      'h2',
+      { title: 'Estimated by sampling 1 in 16 commands over the last few seconds' },
+      'Hot keys',
+    ),
+    table(
+      ['key', '', '#reads/s', '#writes/s'],
+      keys.map((key) => [
+        h('code', { class: 'name' }, key.name),
+        bar(key),
+        rate(key.reads),
+        rate(key.writes),
+      ]),
+      {
+        cards: true,
+        widths: [46, 22, 16, 16],
+        empty: Date.now() - openedAt < 5000 ? 'Counting…' : 'No keys are being accessed.',
+      },
+    ),
+  );
+}
+
+// Returns the table row for a request, which represents a group of request.times similar requests.
+function slowRow(request) {
+  const keys = [
+    ...(request.keys ?? []).map((key) => key.name),
+    ...(request.more_keys ? ['…'] : []),
+  ].join(' ');
+  const runs = request.attempts
+    ? [seconds(request.running_seconds), seconds(request.waiting_seconds), request.attempts]
+    : ['–', '–', '–'];
+  return [
+    timeOfDay(request.time_ms),
+    [request.command, request.times > 1 && h('small', {}, ` × ${request.times}`)],
+    h('code', {}, request.scripts?.join(' ') ?? '–'),
+    h('code', {}, keys || '–'),
+    seconds(request.seconds),
+    ...runs,
+    [request.node, request.ran_at && ` → ${request.ran_at}`],
+    request.forwarded ? 'another node' : request.client_addr,
+  ];
+}
+
+async function refreshSlowRequests() {
+  let all;
+  try {
+    all = await get('/console/slow');
+  } catch {
+    return;
+  }
+  const identity = (r) => JSON.stringify([r.command, r.scripts, r.keys, r.node, r.client_addr]);
+  // Group similar consecutive requests, because a disk stall delays many commands at the same time.
+  const groups = [];
+  for (const r of all?.requests ?? []) {
+    const last = groups.at(-1);
+    if (!last || identity(last) !== identity(r) || last.time_ms - r.time_ms >= 1000) {
+      groups.push({ ...r, times: 1 });
+    } else {
+      groups[groups.length - 1] = {
+        ...(r.seconds > last.seconds ? r : last),
+        times: last.times + 1,
+      };
+    }
+  }
+  patchChildren(
+    slow,
+    h('h2', { title: 'Only keys that you have permission to access are shown' }, 'Slow requests'),
+    Object.entries(all?.missing ?? {}).map(([node, reason]) =>
+      h('p', { class: 'odd missing' }, `No data from node ${node}: ${reason}.`),
+    ),
+    table(
+      [
+        'time',
+        'command',
+        'script or function',
+        'keys',
+        '#duration',
+        '#running',
+        '#waiting',
+        '#attempts',
+        'node',
+        'client',
+      ],
+      groups.filter((r, i) => i < 128 || r.running_seconds > r.waiting_seconds).map(slowRow),
+      {
+        cards: true,
+        widths: [7, 9, 16, 17, 7, 7, 7, 7, 12, 11],
+        empty: all ? 'No slow requests since startup.' : 'You need permission to run SLOWLOG GET.',
+      },
+    ),
+  );
 }

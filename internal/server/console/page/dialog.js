@@ -1,51 +1,82 @@
-// Questions before a change, and its result.
-import { $, h, put } from './dom.js';
+// Confirmation dialogs, and the notifications that report the result of an action.
+
+import { $, h, setChildren } from './dom.js';
 import { post } from './server.js';
 
-let hide;
+let hideTimer;
 
-// tell shows a sentence for some seconds.
-export function tell(text, bad) {
-  const line = $('told');
-  line.textContent = text;
-  line.className = bad ? 'toast bad' : 'toast';
-  line.hidden = false;
-  clearTimeout(hide);
-  hide = setTimeout(() => { line.hidden = true; }, 8000);
+// Shows a notification for eight seconds.
+export function notify(text, isError) {
+  const toast = $('told');
+  toast.textContent = text;
+  toast.className = isError ? 'toast bad' : 'toast';
+  toast.hidden = false;
+  clearTimeout(hideTimer);
+  hideTimer = setTimeout(() => {
+    toast.hidden = true;
+  }, 8000);
 }
 
-// ask shows what would happen, with a button that does it. work may fail: then its error stays in the dialog.
-export function ask({ question, text, warnings, button, danger }, work) {
-  const dialog = $('dialog'), problem = h('p', { class: 'bad', role: 'alert' });
-  const yes = h('button', { class: danger ? 'main danger' : 'main', type: 'submit' }, button);
-  const form = h('form', { method: 'dialog' }, h('h2', {}, question), h('p', {}, text), warnings?.map(w => h('p', { class: 'warning' }, w)), problem,
-    h('div', { class: 'buttons' }, h('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel'), yes));
-  form.addEventListener('submit', async e => {
+// Opens a dialog that describes an action, and calls action if the user confirms. If the action
+// fails, the dialog stays open and displays the error.
+export function confirmAction({ question, text, warnings, button, danger }, action) {
+  const dialog = $('dialog');
+  const problem = h('p', { class: 'bad', role: 'alert' });
+  const confirmButton = h(
+    'button',
+    { class: danger ? 'main danger' : 'main', type: 'submit' },
+    button,
+  );
+  const form = h(
+    'form',
+    { method: 'dialog' },
+    h('h2', {}, question),
+    h('p', {}, text),
+    warnings?.map((w) => h('p', { class: 'warning' }, w)),
+    problem,
+    h(
+      'div',
+      { class: 'buttons' },
+      h('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel'),
+      confirmButton,
+    ),
+  );
+  form.addEventListener('submit', async (e) => {
     e.preventDefault();
-    yes.disabled = true;
+    confirmButton.disabled = true;
     try {
-      await work();
+      await action();
       dialog.close();
     } catch (error) {
       problem.textContent = error.message;
-      yes.disabled = false;
+      confirmButton.disabled = false;
     }
   });
-  put(dialog, form);
+  setChildren(dialog, form);
   dialog.showModal();
-  (danger ? form.querySelector('button') : yes).focus();
+  (danger ? form.querySelector('button') : confirmButton).focus();
 }
 
-// change asks the node what a change of the cluster would do, shows that, and sends the change after a yes.
-export async function change(request, after) {
+// Requests a preview of a cluster change from the node, shows it in a dialog, and applies the
+// change if the user confirms.
+export async function confirmChange(request, onSuccess) {
   try {
     const consequences = await post('/console/consequences', request);
-    ask({ ...consequences, danger: ['remove', 'token', 'users'].includes(request.op) }, async () => {
-      const reply = await post('/console/admin', request);
-      tell(reply.token ? `The secret: ${reply.token}` : reply.changed === false ? 'There was nothing to change.' : `Done${reply.message ? `: ${reply.message}` : ''}.`);
-      after?.(reply);
-    });
+    confirmAction(
+      { ...consequences, danger: ['remove', 'token', 'users'].includes(request.op) },
+      async () => {
+        const reply = await post('/console/admin', request);
+        notify(
+          reply.token
+            ? `Cluster secret: ${reply.token}`
+            : reply.changed === false
+              ? 'There was nothing to change.'
+              : `Done${reply.message ? `: ${reply.message}` : ''}.`,
+        );
+        onSuccess?.(reply);
+      },
+    );
   } catch (error) {
-    tell(error.message, true);
+    notify(error.message, true);
   }
 }

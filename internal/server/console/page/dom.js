@@ -1,59 +1,124 @@
-// Small helpers for building the page. Text is always set as text, so nothing from the server can become markup.
+// Helpers for building DOM trees. Strings are always inserted as text nodes, so data from the
+// server is never interpreted as HTML.
 const NS = 'http://www.w3.org/2000/svg';
 
-function fill(e, attributes, children) {
+function fill(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes ?? {})) {
     if (value === undefined || value === null || value === false) continue;
-    if (name.startsWith('on')) e[name] = value;
-    else e.setAttribute(name, value === true ? '' : value);
+    if (name.startsWith('on')) element[name] = value;
+    else element.setAttribute(name, value === true ? '' : value);
   }
-  e.append(...present(children));
-  return e;
+  element.append(...flatten(children));
+  return element;
 }
 
-const present = children => children.flat(Infinity).filter(c => c !== undefined && c !== null && c !== false);
+const flatten = (children) =>
+  children
+    .flat(Infinity)
+    .filter((child) => child !== undefined && child !== null && child !== false);
 
-// h creates an element: h('a', { href: '#/' }, 'text', child, …).
-export const h = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
-export const svg = (tag, attributes, ...children) => fill(document.createElementNS(NS, tag), attributes, children);
-export const $ = id => document.getElementById(id);
+// Creates an HTML element, for example h('a', { href: '#/' }, 'text', child). Arrays of children
+// are flattened. Children and attributes that are undefined, null or false are skipped.
+export const h = (tag, attributes, ...children) =>
+  fill(document.createElement(tag), attributes, children);
 
-// put replaces the children of an element.
-export const put = (e, ...children) => e.replaceChildren(...present(children));
+export const svg = (tag, attributes, ...children) =>
+  fill(document.createElementNS(NS, tag), attributes, children);
+
+export const $ = (id) => document.getElementById(id);
+
+// Replaces all children of an element.
+export const setChildren = (element, ...children) => element.replaceChildren(...flatten(children));
 
 const handlers = ['onclick', 'onkeydown', 'onsubmit'];
 
-// renew is put for something that is drawn again and again. It changes only what differs, so that the focus and a selection stay.
-// All children must be new.
-export function renew(e, ...children) {
-  const now = present(children).map(c => c instanceof Node ? c : new Text(c)), old = [...e.childNodes];
-  now.forEach((c, i) => old[i] ? become(old[i], c) : e.append(c));
-  for (const extra of old.slice(now.length)) extra.remove();
+// Updates an element's children in place. Use it instead of setChildren for content that is redrawn
+// periodically, because it changes only the nodes that differ and therefore preserves the focus and
+// the text selection. All children must be newly created nodes.
+export function patchChildren(element, ...children) {
+  const updated = flatten(children).map((child) =>
+    child instanceof Node ? child : new Text(child),
+  );
+  const old = [...element.childNodes];
+  updated.forEach((child, i) => (old[i] ? patchNode(old[i], child) : element.append(child)));
+  for (const extra of old.slice(updated.length)) extra.remove();
 }
 
-function become(old, now) {
-  if (old.nodeName !== now.nodeName) { old.replaceWith(now); return; }
-  if (old instanceof Text) { if (old.data !== now.data) old.data = now.data; return; }
-  for (const { name } of [...old.attributes]) if (name !== 'style' && !now.hasAttribute(name)) old.removeAttribute(name);
-  for (const { name, value } of now.attributes) if (name !== 'style' && old.getAttribute(name) !== value) old.setAttribute(name, value);
-  if (old.style.cssText !== now.style.cssText) old.style.cssText = now.style.cssText;
-  for (const name of handlers) old[name] = now[name];
-  renew(old, [...now.childNodes]);
+// Modifies the DOM node old to match the node updated.
+function patchNode(old, updated) {
+  if (old.nodeName !== updated.nodeName) {
+    old.replaceWith(updated);
+    return;
+  }
+  if (old instanceof Text) {
+    if (old.data !== updated.data) old.data = updated.data;
+    return;
+  }
+  for (const { name } of [...old.attributes]) {
+    if (name !== 'style' && !updated.hasAttribute(name)) old.removeAttribute(name);
+  }
+  for (const { name, value } of updated.attributes) {
+    if (name !== 'style' && old.getAttribute(name) !== value) old.setAttribute(name, value);
+  }
+  if (old.style.cssText !== updated.style.cssText) old.style.cssText = updated.style.cssText;
+  for (const name of handlers) old[name] = updated[name];
+  patchChildren(old, [...updated.childNodes]);
 }
 
-// table makes a table from names of columns and rows of cells. A column whose name starts with # is for numbers. With widths, in percent,
-// the columns stay where they are when the rows change. With cards, a phone shows each row as a card.
-export function table(columns, rows, { widths, cards, empty = 'nothing' } = {}) {
-  const number = columns.map(c => c.startsWith('#'));
-  const head = columns.map((c, i) => {
-    const th = h('th', { scope: 'col', class: number[i] && 'number', 'aria-label': c === '' && 'more' }, c.replace('#', ''));
+// Creates a table from column names and rows of cells. A column name that starts with # marks a
+// numeric column. The options are:
+//
+//   widths  column widths in percent, which keep the columns from shifting as the rows change
+//   cards   whether to display each row as a card on a phone
+//   empty   the text to display if there are no rows
+export function table(columns, rows, { widths, cards, empty = 'No entries.' } = {}) {
+  const isNumeric = columns.map((column) => column.startsWith('#'));
+  const head = columns.map((column, i) => {
+    const th = h(
+      'th',
+      { scope: 'col', class: isNumeric[i] && 'number', 'aria-label': column === '' && 'Details' },
+      column.replace('#', ''),
+    );
     if (widths) th.style.width = `${widths[i]}%`;
     return th;
   });
-  return h('div', { class: 'wide' }, h('table', { class: `${widths ? 'fixed' : ''} ${cards ? 'cards' : ''}` }, h('thead', {}, h('tr', {}, head)),
-    h('tbody', {}, rows.length ? rows.map(r => h('tr', {}, r.map((cell, i) => h('td', { class: number[i] && 'number', 'data-head': cards && columns[i].replace('#', '') }, cell))))
-      : h('tr', {}, h('td', { colspan: columns.length, class: 'none' }, empty)))));
+  return h(
+    'div',
+    { class: 'wide' },
+    h(
+      'table',
+      { class: `${widths ? 'fixed' : ''} ${cards ? 'cards' : ''}` },
+      h('thead', {}, h('tr', {}, head)),
+      h(
+        'tbody',
+        {},
+        rows.length
+          ? rows.map((row) =>
+              h(
+                'tr',
+                {},
+                row.map((cell, i) =>
+                  h(
+                    'td',
+                    {
+                      class: isNumeric[i] && 'number',
+                      'data-head': cards && columns[i].replace('#', ''),
+                    },
+                    cell,
+                  ),
+                ),
+              ),
+            )
+          : h('tr', {}, h('td', { colspan: columns.length, class: 'none' }, empty)),
+      ),
+    ),
+  );
 }
 
-// databases is a choice of the numbered databases.
-export const databases = onchange => h('select', { 'aria-label': 'Database', onchange }, Array.from({ length: 16 }, (_, n) => h('option', { value: n }, `database ${n}`)));
+// Creates a drop-down list of the numbered databases.
+export const databaseSelect = (onchange) =>
+  h(
+    'select',
+    { 'aria-label': 'Database', onchange },
+    Array.from({ length: 16 }, (_, n) => h('option', { value: n }, `database ${n}`)),
+  );
