@@ -5,7 +5,8 @@ updates:
     schedule:
       interval: weekly
     groups:
-      # Raft and Lua decide what replicas and scripts do, so their updates are reviewed separately.
+      # The Raft and Lua libraries determine how replicas and scripts behave, so their updates are
+      # reviewed separately.
       libraries:
         update-types: [minor, patch]
         exclude-patterns: [go.etcd.io/raft/*, github.com/yuin/gopher-lua]
@@ -20,5 +21,5 @@ updates:
     schedule:
       interval: monthly
     ignore:
-      # The simulator edits Go's runtime, so a new version of Go needs a review: see sim/seeded.
+      # The simulator patches the Go runtime, so Go upgrades need a manual review. See sim/seeded.
       - dependency-name: golang

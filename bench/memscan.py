@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
-"""Compares vega-client memory with redis-cli --memkeys, and measures how it delays another client.
+"""Compares vega-client memory with redis-cli --memkeys, and measures how much the scan delays another client.
 
-  bench/memscan.py FOLDER-OF-VEGA-SERVER FOLDER-OF-REDIS-SERVER
+  bench/memscan.py VEGA-BIN-DIR REDIS-BIN-DIR
 
-Each key has a prefix of its own, which is the scan's worst case. The other client alternates GET and
-SET, one at a time. Periods with and without a scan take turns, so that both meet the same noise.
+Every key has a unique prefix, which is the worst case for the scan. The other client alternates between
+GET and SET, one request at a time. Periods with and without a scan are interleaved, so that background
+noise affects both equally.
 
-The exit status is 1 unless the scan is five times as fast, and the p99 at most doubles.
+The script exits with status 1 unless the scan is at least five times as fast as redis-cli and the other
+client's p99 latency at most doubles.
 """
 import argparse
 import contextlib
@@ -22,7 +24,7 @@ ROUNDS = 5
 
 
 def start(stack, command, port, keys):
-    """Starts and fills a server. Returns a function that sends a command, and returns the reply."""
+    """Starts and fills a server. Returns a function that sends a command and returns the reply."""
     folder = stack.enter_context(tempfile.TemporaryDirectory())
     server = stack.enter_context(subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.STDOUT))
     stack.callback(server.kill)
@@ -32,7 +34,7 @@ def start(stack, command, port, keys):
         return conn.recv(4096)
 
     while True:
-        assert server.poll() is None, f'{command[0]} has ended'
+        assert server.poll() is None, f'{command[0]} exited'
         with contextlib.suppress(ConnectionError):
             conn = stack.enter_context(socket.create_connection(('127.0.0.1', port)))
             if call(b'DBSIZE') == b':0\r\n':
@@ -68,7 +70,7 @@ def main():
     parser.add_argument('vega', type=os.path.abspath)
     parser.add_argument('redis', type=os.path.abspath)
     parser.add_argument('--keys', type=int, default=1_000_000)
-    parser.add_argument('--port', type=int, default=22100, help='and the next one')
+    parser.add_argument('--port', type=int, default=22100, help='first of two consecutive ports to use')
     args = parser.parse_args()
     address, redis_port = f'127.0.0.1:{args.port}', str(args.port + 1)
     scan = [f'{args.vega}/vega-client', '--addr', address, '--json', 'memory']

@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""Compares the CPU time of ranked text queries in VegaDB and in SQLite's FTS5. Needs Linux.
+"""Compares the CPU time of ranked text queries in VegaDB and in SQLite's FTS5. Requires Linux.
 
   bench/ranking.py ./vega-server [--baseline OLDER-SERVER]
 
-Both get the same passages of installed documentation, stem their words, and return the keys and
-BM25 scores of the ten best. VegaDB's time is that of its whole process, including the network, for
-one query at a time. SQLite runs in this process, in memory, with an optimized index.
+Both engines index the same passages from locally installed documentation, with stemming, and return the
+keys and BM25 scores of the top ten matches. For VegaDB, the script sends one query at a time and measures
+the whole server process, including networking. SQLite runs in this process, in memory, with an optimized
+index.
 
-The exit status is 1 if VegaDB needs more CPU than FTS5 for any kind of question. With --baseline,
-it is also 1 if a reply differs, or if the index has grown to more than 1.3 times its size.
+The exit status is 1 if VegaDB needs more CPU than FTS5 for any kind of query. With --baseline,
+it is also 1 if a reply differs from the baseline's, or if the index is more than 1.3 times as large.
 """
 import argparse
 import collections
@@ -24,12 +25,12 @@ import tempfile
 import time
 
 PASSAGE_WORDS = 350
-MIN_SECONDS = 0.5  # of CPU time for each figure, so that it has its share of garbage collections
+MIN_SECONDS = 0.5  # minimum CPU time per measurement, so that garbage collection is included
 STOP_WORDS = set('into such that their then there these they this will with'.split())
 
 
 def read_passages(folders, count):
-    """Returns different passages, each with the name of its file as a title."""
+    """Returns distinct passages, each titled with the name of its source file."""
     is_text = re.compile(r'(README|NEWS|\.(md|txt|rst|html|pod)|/man\d/.*)(\.gz)?$')
     markup = re.compile(r'<[^<>]*>|&\w+;|\\f.|\\\(..|^\..*', re.MULTILINE)
     paths = sorted(str(p) for folder in folders for p in pathlib.Path(folder).rglob('*'))
@@ -47,12 +48,12 @@ def read_passages(folders, count):
 
 
 def shelves(number):
-    """Returns the tags of a passage: one that 10 % have, and one that 1 % have."""
+    """Returns a passage's two tags, which are shared by 10% and 1% of all passages."""
     return f'tenth{number % 10},hundredth{number % 100}'
 
 
 def make_questions(passages):
-    """Returns, for each kind of question, the form of its query and lists of words."""
+    """Returns the query template and word lists for each kind of query."""
     rnd = random.Random(1)
     texts = [[w for w in body.lower().split() if len(w) > 3 and w.isalpha() and w not in STOP_WORDS]
              for _, body in passages]
@@ -149,7 +150,7 @@ class FTS5:
 
 
 def measure(engine, form, questions, seconds=MIN_SECONDS):
-    """Returns the mean CPU time of a question in microseconds, and the replies."""
+    """Returns the mean CPU time per query in microseconds, and the replies."""
     start = engine.cpu()
     replies = []
     while not replies or engine.cpu() - start < seconds:

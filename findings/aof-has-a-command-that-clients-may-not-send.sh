@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
-# Guess: the commands of an append-only file can be sent to a server of the same version, as any client would send them.
-# Seen:  Redis 8.8.0 and Valkey 9.1.0 log "XADD s MAXLEN ~ 5 LIMIT 10 1-1 a b" as "XADD s MAXLEN = 1 LIMIT 10 1-1 a b". From a client, both refuse
-#        that: "LIMIT cannot be used without the special ~ option". So a file that is replayed with redis-cli --pipe loses these entries.
+# Guess: The commands in an append-only file can be sent by an ordinary client to a server of the
+#        same version.
+# Seen:  Redis 8.8.0 and Valkey 9.1.0 log "XADD s MAXLEN ~ 5 LIMIT 10 1-1 a b" as "XADD s MAXLEN = 1
+#        LIMIT 10 1-1 a b". Both reject that command from a client with "LIMIT cannot be used
+#        without the special ~ option", so replaying the file with redis-cli --pipe loses these
+#        entries.
 set -euo pipefail
 dir=$(mktemp -d)
 pid=

@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
-# Guess: each line in the manifest of an append-only directory is "file NAME seq N type T", as in Redis 7.
-# Seen:  Redis 8.8.0 adds "startoffset N" to the line of an incremental file, and "endoffset N" when it stops. Valkey 9.1.0 adds nothing. The manifest has
-#        no version. A reader that takes the last word as the type finds only the base, and misses all later writes.
+# Guess: Each line in the manifest of an append-only directory is "file NAME seq N type T", as in
+#        Redis 7.
+# Seen:  Redis 8.8.0 appends "startoffset N" to the line for an incremental file, and "endoffset N"
+#        at shutdown. Valkey 9.1.0 does not. The manifest has no version number. A reader that
+#        treats the last word as the type finds only the base file and misses all later writes.
 set -euo pipefail
 dir=$(mktemp -d)
 pid=

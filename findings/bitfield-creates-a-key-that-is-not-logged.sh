@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Guess: with appendfsync always, a server has the same data after a clean restart.
-# Seen:  in Redis 8.8.0 and Valkey 9.1.0, a BITFIELD whose only write is refused by OVERFLOW FAIL still creates its key, with zero bytes, and is not
-#        logged. A later APPEND builds on these bytes: the value has 2 bytes before the restart and 1 after it.
+# Guess: With appendfsync always, a server has the same data after a clean restart.
+# Seen:  In Redis 8.8.0 and Valkey 9.1.0, a BITFIELD whose only write is rejected by OVERFLOW FAIL
+#        still creates a zero-filled key, but is not logged. A later APPEND extends that value, so
+#        it is 2 bytes long before the restart and 1 byte long afterward.
 set -euo pipefail
 dir=$(mktemp -d)
 pid=

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Guess: "go build" records the commit in the program in every checkout of a repository.
-# Seen:  go 1.26.8 records nothing in a linked worktree (git worktree add), and does not warn: there .git is a file, not a
-#        folder. -buildvcs=true does not help. So a program that was built there cannot tell its commit; pass it with -ldflags.
+# Guess: "go build" records the commit in the binary in any checkout of a repository.
+# Seen:  In a linked worktree (git worktree add), where .git is a file rather than a directory, go
+#        1.26.8 silently omits the commit, even with -buildvcs=true. A binary built there cannot
+#        report its commit unless it is passed with -ldflags.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-export GIT_AUTHOR_NAME=a GIT_AUTHOR_EMAIL=a@example.org GIT_COMMITTER_NAME=a GIT_COMMITTER_EMAIL=a@example.org GOFLAGS= GOTOOLCHAIN=go1.26.8
+export GIT_AUTHOR_NAME=a GIT_AUTHOR_EMAIL=a@example.org GIT_COMMITTER_NAME=a GIT_COMMITTER_EMAIL=a@example.org GOFLAGS='' GOTOOLCHAIN=go1.26.8
 mkdir "$dir/main" && cd "$dir/main"
 printf 'module example\n\ngo 1.26\n' > go.mod
 printf 'package main\n\nfunc main() {}\n' > main.go

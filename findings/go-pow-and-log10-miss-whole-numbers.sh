@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Guess: Go's math.Pow and math.Log10 return a whole number if that is the exact result, as the GNU C library does.
-# Seen:  in go1.26.8 on amd64, Pow(64, 1.5) is 511.9999999999999 and Log10(1e15) is 14.999999999999998.
-#        So math.Floor gives 511 and 14 instead of 512 and 15.
+# Guess: Go's math.Pow and math.Log10 return a whole number if that is the exact result, as the GNU
+#        C library does.
+# Seen:  In go1.26.8 on amd64, Pow(64, 1.5) is 511.9999999999999 and Log10(1e15) is
+#        14.999999999999998, so math.Floor returns 511 and 14 instead of 512 and 15.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Guess: a call of a cluster client that has attempts left succeeds when the slot's master has restarted.
-# Seen:  go-redis v9.24.1 spends all further attempts of the call without dialing that address again. It returns the old
-#        "connection refused" seconds after a newer call of the same client has succeeded there (Redis 8.8.0).
-#        With any Dialer in the options, the call succeeds. The release notes of 9.24.0 name the rule for dials.
+# Guess: A cluster client call that still has retries left succeeds once the slot's master has
+#        restarted.
+# Seen:  go-redis v9.24.1 uses up the remaining retries without dialing that address again. It
+#        returns the original "connection refused" error seconds after a newer call on the same
+#        client has succeeded there (Redis 8.8.0). If the options specify any Dialer, the call
+#        succeeds. The 9.24.0 release notes describe the dialing rule.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'chmod -R u+w "$dir"; rm -rf "$dir"' EXIT
@@ -25,7 +27,7 @@ const addr = "127.0.0.1:17391"
 
 var ctx = context.Background()
 
-// start runs a cluster of one node, and waits until it takes a write.
+// start runs a one-node cluster and waits until it accepts a write.
 func start() (stop func()) {
 	server := exec.Command("redis/bin/redis-server", "--bind", "127.0.0.1", "--port", "17391", "--save", "",
 		"--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1")

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Guess: gopher-lua differs from Lua 5.1 in its libraries and in the text of numbers, but assigns variables as Lua does.
-# Seen:  v1.1.2 gives wrong results without an error. "a, b = b, a" copies instead of swapping two local variables;
-#        "x = t.missing and 1" leaves the local x as it was; and after pcall has caught an error, a closure no longer
-#        shares its variables with the function that made it. Lua 5.1 prints "2 1", "nil" and "2".
+# Guess: gopher-lua differs from Lua 5.1 in its libraries and number formatting, but assigns
+#        variables in the same way.
+# Seen:  v1.1.2 silently produces wrong results. "a, b = b, a" copies one local variable instead of
+#        swapping the two. "x = t.missing and 1" leaves the local x unchanged. After pcall catches
+#        an error, a closure no longer shares its variables with the function that created it. Lua
+#        5.1 prints "2 1", "nil" and "2".
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
-# Guess: gopher-lua's LState.Resume returns as many values as the coroutine has yielded, as lua_resume does in Lua 5.1.
-# Seen:  v1.1.2 returns one nil for a coroutine that yields no value, so its caller cannot tell yield() from yield(nil).
-#        For yield(), yield(nil) and yield(1, 2), it returns 1, 1 and 2 values.
+# Guess: gopher-lua's LState.Resume returns as many values as the coroutine has yielded, as
+#        lua_resume does in Lua 5.1.
+# Seen:  v1.1.2 returns one nil for a coroutine that yields no value, so its caller cannot tell
+#        yield() from yield(nil). For yield(), yield(nil) and yield(1, 2), it returns 1, 1 and 2
+#        values.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Guess: in gopher-lua, as in Lua 5.1, a loop over pairs(t) may remove entries of t, and still visits all others.
-# Seen:  v1.1.2 leaves out the first field with a name if table.remove takes the last element while the loop is at it.
-#        There is no error. Lua 5.1 visits 1, 2, 3 and n.
+# Guess: In gopher-lua, as in Lua 5.1, a loop over pairs(t) can remove entries from t and still
+#        visit all the others.
+# Seen:  v1.1.2 silently skips the first named field if table.remove removes the last element while
+#        the loop is visiting it. Lua 5.1 visits 1, 2, 3 and n.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
-# Guess: if a pre-rollback hook fails, Helm marks the revision as failed, as it does for a pre-upgrade hook.
-# Seen:  Helm 4.2.0 leaves it "pending-rollback", and refuses every upgrade with "another operation is in progress".
-#        A successful rollback ends that state. The script uses three ports on loopback, from PORT on.
+# Guess: If a pre-rollback hook fails, Helm marks the revision as failed, as it does for a
+#        pre-upgrade hook.
+# Seen:  Helm 4.2.0 leaves the revision in "pending-rollback" and rejects every upgrade with
+#        "another operation is in progress" until a rollback succeeds. This script uses three
+#        loopback ports, starting at PORT.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'jobs -p | xargs -r kill -KILL; rm -rf "$dir"' EXIT
@@ -18,7 +20,10 @@ echo "$token,admin,admin,system:masters" >tokens
 openssl genrsa -out key 2048
 kube-apiserver --etcd-servers $store --bind-address 127.0.0.1 --secure-port "$port" --cert-dir . --token-auth-file tokens \
 	--advertise-address 192.0.2.1 --service-account-issuer a --service-account-key-file key --service-account-signing-key-file key &>api.log &
-for _ in {1..120}; do helm list &>/dev/null && break || sleep 1; done
+for _ in {1..120}; do
+	helm list &>/dev/null && break
+	sleep 1
+done
 
 # The hook fails because its name is invalid.
 mkdir -p chart/templates

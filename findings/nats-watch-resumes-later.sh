@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Guess: a watch of a NATS key-value bucket that is to go on from a revision which the bucket no longer has gets an error, as
-#        etcd's clients do after a compaction.
-# Seen:  nats-server 2.12.1 with nats.go 1.56.0: no error. The watch begins at the oldest revision that is left, and nothing tells the
-#        watcher that it has missed some. Here 10 values were put, the bucket keeps 2, and the watch goes on "from 3": it gets 9 and 10.
+# Guess: Resuming a watch on a NATS key-value bucket from a discarded revision returns an error, as
+#        etcd does after a compaction.
+# Seen:  nats-server 2.12.1 with nats.go 1.56.0 does not return an error. The watch starts at the
+#        oldest remaining revision, with no indication that updates were missed. This script puts 10
+#        values into a bucket that retains 2, and a watch that resumes from revision 3 receives only
+#        9 and 10.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'chmod -R u+w "$dir"; rm -rf "$dir"' EXIT
@@ -40,7 +42,7 @@ func main() {
 		must(bucket.Put(ctx, "key", []byte{byte(i)}))
 	}
 	watch := must(bucket.Watch(ctx, "key", jetstream.ResumeFromRevision(3), jetstream.IncludeHistory()))
-	for update := range watch.Updates() { // nil: everything that was there has come
+	for update := range watch.Updates() { // nil marks the end of the existing values
 		if update == nil {
 			break
 		}

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Guess: one URL in the settings of several services names the same database for all of them.
-# Seen:  with "redis://cache/?db=3", go-redis 9.21.0 and ioredis 6.2.0 use database 3, and node-redis 6.4.0 ignores the parameter
-#        without a word: it reads and writes database 0. If the URL has both, as "redis://cache/2?db=3", go-redis takes 3 and the
-#        other two take 2. Only a path ("redis://cache/3") means the same everywhere.
+# Guess: The same URL selects the same database in every client library.
+# Seen:  With "redis://cache/?db=3", go-redis 9.21.0 and ioredis 6.2.0 use database 3, but
+#        node-redis 6.4.0 silently ignores the parameter and uses database 0. If the URL has both a
+#        path and a parameter, as in "redis://cache/2?db=3", go-redis uses database 3 and the other
+#        two use database 2. Only a path alone ("redis://cache/3") means the same in all three.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'chmod -R u+w "$dir"; rm -rf "$dir"' EXIT

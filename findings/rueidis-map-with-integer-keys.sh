@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Guess: a client for RESP3 that turns a map with two integer keys into a Go map keeps both, or returns an error.
-# Seen:  rueidis v1.0.80 reads the text of each key, which integers do not have. ToAny returns one entry with the key "" and no
-#        error, AsStrMap too; the other entries are gone. AsMap returns an error. Redis sends such maps for scripts, for example
-#        redis.setresp(3); return {map = {[1] = "one", [2] = "two"}}.
+# Guess: A RESP3 client that converts a map with two integer keys to a Go map either keeps both
+#        entries or returns an error.
+# Seen:  rueidis v1.0.80 reads each key as a string, which is empty for integers. ToAny and AsStrMap
+#        return a single entry with the key "" and silently discard the others. AsMap returns an
+#        error. Redis sends such maps in script replies, for example for redis.setresp(3); return
+#        {map = {[1] = "one", [2] = "two"}}.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'chmod -R u+w "$dir"; rm -rf "$dir"' EXIT
@@ -20,7 +22,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// serve answers HELLO and EVAL on one connection as Redis does.
+// serve replies to HELLO and EVAL on one connection as Redis does.
 func serve(l net.Listener) {
 	c, err := l.Accept()
 	if err != nil {

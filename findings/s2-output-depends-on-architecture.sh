@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Guess: a compressor of one version gives the same bytes for the same input on every machine.
-# Seen:  github.com/klauspost/compress/s2 v1.20.3 has an encoder in assembly for amd64 and one in Go for the other architectures
-#        (here: the build tag noasm), and they find different matches. Both outputs decompress to the input. So
-#        compressed bytes cannot be compared, hashed or deduplicated between machines: hash the data before it is compressed.
+# Guess: A given version of a compressor produces the same bytes for the same input on every
+#        machine.
+# Seen:  github.com/klauspost/compress/s2 v1.20.3 uses an assembly encoder on amd64 and a Go encoder
+#        on other architectures (selected here with the noasm build tag), and the two find different
+#        matches. Both outputs decompress correctly, but compressed bytes cannot be compared, hashed
+#        or deduplicated across machines. Hash the data before compressing it.
 set -euo pipefail
 [ "$(go env GOARCH)" = amd64 ] || { echo "needs an amd64 machine"; exit 2; }
 dir=$(mktemp -d)

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# Guess: a command gets one reply, so SET with GET and an invalid digest gets an error.
-# Seen:  Redis 8.8.0 sends the old value and then the error. A client takes the error for the reply to its next command.
+# Guess: Every command receives exactly one reply, so SET with GET and an invalid digest returns
+#        only an error.
+# Seen:  Redis 8.8.0 sends the old value followed by the error. The client mistakes the error for
+#        the reply to its next command.
 set -euo pipefail
 dir=$(mktemp -d)
 pid=

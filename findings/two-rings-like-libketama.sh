@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
-# Guess: two libraries whose READMEs both name libketama's algorithm send a key to the same server.
-# Seen:  hashring 3.2.0 (npm) and github.com/serialx/hashring of 2020-07-27 agree on 396 of 2,000 keys with five servers, which is
-#        chance. Services in two languages that share a cache through them miss it four times in five, and delete nothing there.
+# Guess: Two libraries that both claim to implement libketama's algorithm map a key to the same
+#        server.
+# Seen:  With five servers, hashring 3.2.0 (npm) and github.com/serialx/hashring (2020-07-27) agree
+#        on 396 of 2,000 keys, which is no better than chance. If services in two languages share a
+#        cache through these libraries, four out of five lookups and deletions go to the wrong
+#        server.
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'chmod -R u+w "$dir"; rm -rf "$dir"' EXIT

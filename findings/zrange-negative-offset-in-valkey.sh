@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Guess: Redis and Valkey give the same members for the same range of a sorted set.
-# Seen:  with a negative offset in LIMIT, Redis 8.8.0 returns nothing. So does Valkey 9.1.0 while the set is a listpack. When the same set is a
-#        skip list, Valkey returns members.
+# Guess: Redis and Valkey return the same members for the same sorted set range.
+# Seen:  With a negative LIMIT offset, Redis 8.8.0 returns nothing. Valkey 9.1.0 also returns
+#        nothing if the set is encoded as a listpack, but returns members if the same set is encoded
+#        as a skip list.
 set -euo pipefail
 dir=$(mktemp -d)
 pid=

@@ -1,17 +1,19 @@
-# A cluster of three nodes, which keeps every acknowledged write when one of them fails. Applications can use any node as
-# if it were a single Redis server: 127.0.0.1:6379, 6380 or 6381, or vega1:6379 and so on from other services.
+# Runs a three-node cluster, which retains every acknowledged write if one node fails. Applications
+# can connect to any node as if it were a single Redis server. From the host, use 127.0.0.1 with
+# port 6379, 6380 or 6381. From other services, use vega1:6379, vega2:6379 or vega3:6379.
 #
 #   docker compose -f packaging/compose-cluster.yaml up --detach --wait
 #   docker compose -f packaging/compose-cluster.yaml exec vega1 vega-client cluster status --wait
-#   docker compose -f packaging/compose-cluster.yaml kill vega1    # the other two go on
+#   docker compose -f packaging/compose-cluster.yaml kill vega1    # the other two keep serving
 #
-# Clients need no password. Set one before you publish a port beyond this machine. All three nodes share one machine, so
-# this is for development and tests; docs/deploy.md describes a cluster for production.
+# No password is set, so set one before you publish a port outside this machine. Because all three
+# nodes run on one machine, this file is suitable only for development and testing. See
+# docs/deploy.md for a production cluster.
 name: vegadb-cluster
 
 x-node: &node
   image: vegadb
-  pull_policy: never # the service "secret" builds it
+  pull_policy: never # the "secret" service builds the image
   depends_on:
     secret: {condition: service_completed_successfully}
   restart: unless-stopped
@@ -23,7 +25,8 @@ x-node: &node
     # VEGA_REQUIREPASS: secret
 
 services:
-  # The nodes authenticate each other with a shared secret. This service generates it at the first start, and exits.
+  # The nodes authenticate each other with a shared secret. This service generates the secret the
+  # first time it runs, and then exits.
   secret:
     image: vegadb
     build: ..

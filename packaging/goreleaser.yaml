@@ -1,5 +1,5 @@
-# What a release consists of. scripts/release.sh runs GoReleaser with this file.
-# Every file has the commit's time and a fixed owner and mode, so that the archives are reproducible.
+# Defines the release artifacts. scripts/release.sh runs GoReleaser with this file. To make the
+# archives reproducible, every file uses the commit's timestamp and a fixed owner and mode.
 version: 2
 project_name: vegadb
 dist: dist/release
@@ -36,7 +36,8 @@ archives:
       - {src: README.md, info: &document {owner: root, group: root, mode: 0644, mtime: "{{ .Env.DATE }}"}}
       - {src: CHANGELOG.md, info: *document}
       - {src: internal/base/licenses/LICENSES.txt, strip_parent: true, info: *document}
-      # These keep their paths, by which the README, the pages and the examples name each other.
+      # These files keep their repository paths, so that references among the README, the docs and
+      # the examples still work.
       - {src: docs, info: *document}
       - {src: "packaging/*.{toml,acl}", info: *document}
       - {src: &monitoring "packaging/monitoring/{prometheus.yml,vegadb-rules.yml,grafana-dashboard.json}", info: *document}
@@ -59,8 +60,8 @@ nfpms:
     maintainer: The VegaDB authors <https://github.com/prakashpandey/vegadb>
     description: |
       Distributed in-memory key-value store.
-      VegaDB keeps data in memory and every write on disk, speaks the Redis protocol,
-      and replicates with Raft.
+      VegaDB serves data from memory, persists every write to disk, supports the
+      Redis protocol, and replicates with Raft.
     homepage: https://github.com/prakashpandey/vegadb
     license: MIT
     mtime: "{{ .Env.DATE }}"
@@ -80,7 +81,7 @@ sboms:
   - artifacts: binary
     documents: ["{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
     cmd: go
-    # Without a serial number and a time, the same program gives the same file.
+    # Omit the serial number and timestamp, so that the same binary always produces the same SBOM.
     args: [run, -trimpath, github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0, bin, -json, -std, -noserial, -notimestamp,
       -version, "v{{ .Version }}", -output, $document, $artifact]
 
@@ -88,4 +89,4 @@ checksum:
   name_template: SHA256SUMS
 
 changelog:
-  disable: true # the notes are a part of CHANGELOG.md
+  disable: true # the release notes come from CHANGELOG.md

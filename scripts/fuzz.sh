@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
-# Runs every fuzz target of the module for the given time each:  scripts/fuzz.sh [TIME] [PACKAGE...]
+# Runs each fuzz target in the module for TIME (10s by default).
 #
-# Targets are found, not listed, so that a new decoder's target is run from the day it is written.
-# `go test -fuzz` now and then reports the end of its own time budget as a failure ("context deadline
-# exceeded") with no input to show for it; that alone is not counted, a failing input always is.
+# Usage: scripts/fuzz.sh [TIME] [PACKAGE...]
+#
+# The script discovers targets by searching the test files, so new targets run automatically.
+#
+# `go test -fuzz` occasionally reports "context deadline exceeded" as a failure when it reaches its
+# own time limit. The script ignores that error unless the fuzzer also saved a failing input.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -17,6 +20,7 @@ trap 'rm -f "$log"' EXIT
 targets=0
 failed=0
 while read -r package dir; do
+	# shellcheck disable=SC2013 # Function names contain no spaces, so word splitting is safe.
 	for target in $(grep -hoE '^func Fuzz[A-Za-z0-9_]+' "$dir"/*_test.go 2>/dev/null | cut -d' ' -f2); do
 		targets=$((targets + 1))
 		echo "fuzz $target  ($package, $time)"

@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
-# manifests.sh DIR renders the Helm chart as the plain manifests of packaging/kubernetes, into DIR.
+# Renders the Helm chart into DIR as the plain manifests that are checked in under
+# packaging/kubernetes.
+#
+# Usage: scripts/manifests.sh DIR
 set -euo pipefail
 source=$(dirname "$0")/../packaging/helm
 

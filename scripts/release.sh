@@ -1,18 +1,20 @@
 #!/usr/bin/env bash
-# Builds what packaging/goreleaser.yaml describes, into dist/release. It publishes nothing.
+# Builds the release artifacts defined in packaging/goreleaser.yaml into dist/release, without
+# publishing them.
 #
-#	scripts/release.sh               the release: the commit needs the tag of its version
-#	scripts/release.sh --snapshot    what a release of this commit would be
+#	scripts/release.sh               builds a release; the commit must be tagged with its version
+#	scripts/release.sh --snapshot    builds a trial release from the current commit
 #
-# TARGETS=linux_amd64,darwin_arm64 builds for these systems only. GORELEASER is the program to run;
-# without it, micromamba installs the version that we test with in dist/goreleaser.
+# To build only some platforms, set TARGETS, for example to linux_amd64,darwin_arm64. GORELEASER is
+# the path of the GoReleaser binary. If it is unset, micromamba installs the tested version into
+# dist/goreleaser.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 fail() { echo "release: $*" >&2 && exit 1; }
 
 RELEASE=$(sed -n 's/^const Release = "\(.*\)"$/\1/p' internal/base/version/version.go)
-[ -n "$RELEASE" ] || fail "internal/base/version/version.go has no constant Release"
-# GoReleaser does not read the commit of a repository that has no remote.
+[ -n "$RELEASE" ] || fail "internal/base/version/version.go does not define the Release constant"
+# Pass the commit explicitly, because GoReleaser does not read it if the repository has no remote.
 COMMIT=$(git rev-parse HEAD)
 SOURCE_DATE_EPOCH=$(git show --no-patch --format=%ct)
 DATE=$(TZ=UTC git show --no-patch --format=%cd --date=iso-strict-local)
@@ -23,13 +25,13 @@ case "$*" in
 --snapshot) ;;
 "")
 	[[ $RELEASE != *-dev* ]] || fail "the version is $RELEASE: set Release in internal/base/version, or use --snapshot"
-	# GoReleaser refuses changed files, and a commit that does not have this tag.
+	# GoReleaser fails if there are uncommitted changes or the commit does not have this tag.
 	export GORELEASER_CURRENT_TAG=v$RELEASE
 	;;
 *) fail "the only option is --snapshot" ;;
 esac
 notes=$(awk -v title="## [$part]" '/^## / { inside = index($0, title) == 1; next } inside' CHANGELOG.md)
-[ -n "$notes" ] || fail "CHANGELOG.md has no part [$part]"
+[ -n "$notes" ] || fail "CHANGELOG.md has no [$part] section"
 
 if [ -z "${GORELEASER:-}" ]; then
 	GORELEASER=$PWD/dist/goreleaser/bin/goreleaser
@@ -38,7 +40,8 @@ fi
 mkdir -p dist/chart
 sed -e '/^#/d' -e "s/^version: .*/version: $RELEASE/" -e "s/^appVersion: .*/appVersion: $RELEASE/" \
 	packaging/helm/vegadb/Chart.yaml >dist/chart/Chart.yaml
-# An archive has the programs in the order in which their builds end, so build one at a time.
+# Binaries are added to an archive in the order in which their builds finish. Build them one at a
+# time, so that the archives are reproducible.
 sed "${TARGETS:+s/targets: .*/targets: [$TARGETS]/}" packaging/goreleaser.yaml |
 	"$GORELEASER" release --config - --clean --parallelism 1 --skip publish "$@"
 echo "${notes#$'\n'}" >dist/release/notes.md

@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
-# Runs a command that calls go test, and fails if no test has run:  scripts/require-tests.sh go test -run Name ./pkg
+# Runs a command that invokes go test, and fails if no tests ran.
 #
-# go test itself succeeds if -run matches nothing, for example after a test was renamed or got a build tag.
+# Usage: scripts/require-tests.sh go test -run Name ./pkg
+#
+# go test succeeds even if -run matches nothing, which can happen unnoticed after a test is renamed
+# or moved behind a build tag.
 set -euo pipefail
 
 log="$(mktemp)"
@@ -9,6 +12,6 @@ trap 'rm -f "$log"' EXIT
 
 "$@" | tee "$log"
 if ! awk '$1 == "ok" && !/no tests to run/ { ran = 1 } END { exit !ran }' "$log"; then
-	echo "no test has run; check the pattern and the build tags of: $*" >&2
+	echo "no tests ran; check the -run pattern and build tags in: $*" >&2
 	exit 1
 fi

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs in DIR what `make test-valkey` needs: the tests of Valkey 9, from Debian's source package, and a valkey-server to compare with.
+# Installs the prerequisites for `make test-valkey` into DIR: the Valkey 9 test suite, from Debian's
+# source package, and a valkey-server binary to compare against.
 #
 #	scripts/valkey-suite.sh DIR
 set -euo pipefail
@@ -7,7 +8,8 @@ dir=$(mkdir -p "$1" && cd "$1" && pwd)
 cd "$dir"
 if [ ! -d source ]; then
   mkdir -p apt/lists/partial
-  mirror=$(apt-get indextargets --format '$(REPO_URI)' | awk '/[/]debian[/]$/ && !n++') # the one that this machine uses
+  # shellcheck disable=SC2016 # apt-get expands $(REPO_URI), not the shell.
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' | awk '/[/]debian[/]$/ && !n++') # this machine's Debian mirror
   echo "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror forky main" >apt/sources.list
   options=(-qq -o Dir::Etc::sourcelist="$dir/apt/sources.list" -o Dir::Etc::sourceparts=- -o Dir::State::lists="$dir/apt/lists" -o Dir::Cache="$dir/apt")
   apt-get "${options[@]}" update

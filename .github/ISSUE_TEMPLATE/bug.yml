@@ -1,12 +1,12 @@
 name: Bug report
-description: VegaDB crashed, lost data, or did not do what its documentation says.
+description: VegaDB crashed, lost data, or did not behave as documented.
 labels: [bug]
 body:
   - type: markdown
     attributes:
       value: |
-        If data may be damaged, copy the data directory before you try a repair.
-        Remove passwords and private data from everything that you paste.
+        If you suspect data corruption, copy the data directory before you attempt a repair.
+        Remove passwords and private data from anything you paste.
   - type: textarea
     id: problem
     attributes:
@@ -17,7 +17,7 @@ body:
     id: steps
     attributes:
       label: How can we reproduce it?
-      description: For a failure in the simulator, the commit and the command at the end of its report are enough.
+      description: For a simulator failure, we only need the commit and the command at the end of the failure report.
   - type: input
     id: version
     attributes:

@@ -8,7 +8,7 @@ body:
   - type: textarea
     id: commands
     attributes:
-      label: The commands, and the replies of both servers
+      label: Commands, and each server's replies
       description: "`redis-cli MONITOR` shows what a library sends."
       render: text
     validations:
@@ -16,11 +16,11 @@ body:
   - type: input
     id: versions
     attributes:
-      label: Versions of VegaDB, of Redis or Valkey, and of your client library
+      label: VegaDB, Redis or Valkey, and client library versions
     validations:
       required: true
   - type: dropdown
     id: deployment
     attributes:
       label: What does the client connect to?
-      options: [A single node, A node of a cluster, A router, The Redis Cluster port]
+      options: [A single node, A cluster node, A router, The Redis Cluster port]

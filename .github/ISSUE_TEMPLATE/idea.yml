@@ -5,7 +5,7 @@ body:
   - type: textarea
     id: goal
     attributes:
-      label: What are you trying to do, and what is in your way?
+      label: What are you trying to do, and what is stopping you?
     validations:
       required: true
   - type: textarea

@@ -18,13 +18,13 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # for the chart of the last release
+          fetch-depth: 0 # the test needs the previous release's chart
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
       - uses: mamba-org/setup-micromamba@v2
       - run: docker build --tag vegadb:test .
-      - name: Start three machines
+      - name: Create a cluster with three worker nodes
         run: |
           go install sigs.k8s.io/kind@v0.30.0
           kind create cluster --wait 5m --config - <<END

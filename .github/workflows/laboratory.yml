@@ -1,4 +1,5 @@
-# Publishes the laboratory with GitHub Pages. In the repository's settings, the source of Pages must be "GitHub Actions".
+# Publishes the laboratory on GitHub Pages. The Pages source must be set to "GitHub Actions" in the
+# repository settings.
 name: Laboratory
 
 on:

@@ -5,7 +5,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 5 * * 1" # vulnerabilities are also found in code that has not changed
+    - cron: "17 5 * * 1" # weekly, because new vulnerabilities are reported in unchanged code
 
 permissions:
   contents: read
@@ -30,5 +30,5 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
-          check-latest: true # most reports are about the standard library
+          check-latest: true # most vulnerability reports concern the standard library
       - run: make vulncheck

@@ -1,9 +1,10 @@
-# A tag such as v0.2.0 creates a draft release with archives and packages, and publishes the container image.
+# Pushing a tag such as v0.2.0 creates a draft release with archives and packages, and publishes the
+# container image.
 #
-# The image needs these settings of the repository. Without IMAGE, it is not published.
-#   variable IMAGE            its name with the registry, such as registry.example/team/vegadb
-#   variable REGISTRY_USER    the default is the user who pushed the tag
-#   secret REGISTRY_PASSWORD  the default is the workflow's token
+# The image is published only if IMAGE is set. The following repository settings apply:
+#   variable IMAGE            image name, including the registry, such as registry.example/team/vegadb
+#   variable REGISTRY_USER    defaults to the user who pushed the tag
+#   secret REGISTRY_PASSWORD  defaults to the workflow's token
 name: Release
 
 on:
@@ -27,7 +28,7 @@ jobs:
         with:
           go-version: "1.26"
           check-latest: true
-          cache: false # a release does not use what other workflows have compiled
+          cache: false # a release must not reuse build output from other workflows
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
       - run: make release

@@ -1,4 +1,5 @@
-# Runs the simulator with fresh seeds. The report of a failed seed ends with the command that repeats it.
+# Runs the simulator with new random seeds. If a seed fails, its report ends with a command that
+# reproduces the failure.
 name: Nightly simulation
 
 on:

@@ -1,9 +1,9 @@
 #!/bin/bash
-# The entry point of the container image. It accepts three kinds of arguments:
+# The container image's entry point. What it runs depends on the first argument:
 #
-#   flags or a configuration file     for the server, as in Redis's image
-#   a program, such as sh             runs as it is
-#   anything else, such as check      a command of vega-server
+#   flags or a configuration file     starts the server, as in the Redis image
+#   an executable, such as sh         runs that executable
+#   anything else, such as check      runs that vega-server subcommand
 set -eu
 
 if [[ $# == 0 || $1 == -* || $1 == *.conf ]]; then
@@ -12,10 +12,11 @@ elif ! type -P "$1" >/dev/null; then
 	set -- vega-server "$@"
 fi
 
-# Valkey's image appends this variable to the server's arguments. It often holds the password, so it must not be ignored.
+# The Valkey image appends VALKEY_EXTRA_FLAGS to the server's arguments. The variable often contains
+# the password, so it must not be ignored.
 if [[ ${1##*/} == @(vega|redis|valkey)-server && ( $# == 1 || $2 == -* || -f $2 ) ]]; then
 	set -f
-	# shellcheck disable=SC2086 # the variable holds several words
+	# shellcheck disable=SC2086 # The variable must be split into words.
 	set -- "$@" ${VALKEY_EXTRA_FLAGS-}
 fi
 exec "$@"

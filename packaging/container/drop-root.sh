@@ -1,10 +1,11 @@
 #!/bin/bash
-# In the container image, vega-server, redis-server, valkey-server and vega-router are links to this script. It runs the
-# real program of the same name, but never as root. The entry point cannot ensure that, because many files replace it or
-# start the server from a shell.
+# Drops root privileges before running a VegaDB binary. In the container image, vega-server,
+# redis-server, valkey-server and vega-router are symlinks to this script, which runs the real
+# binary of the same name. The entry point cannot do this job, because many deployments override the
+# entry point or start the server from a shell.
 #
-# The program runs as the owner of the data directory. So a volume of Redis or Valkey (user 999) or of VegaDB 0.1.0 (user
-# 65532) keeps its owner.
+# The binary runs as the owner of the data directory, so a volume created by Redis or Valkey (user
+# 999) or by VegaDB 0.1.0 (user 65532) keeps its owner.
 set -eu
 name=${0##*/}
 program=/usr/local/libexec/$name
@@ -18,21 +19,25 @@ on_volume() {
 	[[ $(findmnt --noheadings --output TARGET --target "$1") == /?* ]]
 }
 
-# The arguments or a configuration file may name another directory. If they are wrong, the server reports that below.
+# Find the data directory, which the arguments or a configuration file may override. Errors are
+# ignored here because the server reports them when it starts.
 dir=${VEGA_DATA_DIR:-/data}
 starts_server=false
 if [[ $name != vega-router && ( $# == 0 || $1 == -* || -f $1 ) ]]; then
 	starts_server=true
 	setting=$("$program" config "$@" </dev/null 2>/dev/null | sed -n '/^data-dir = /p')
+	# shellcheck disable=SC2001 # Parameter expansion does not support capture groups.
 	configured=$(sed 's/^data-dir = "\([^"]*\)".*/\1/' <<<"$setting")
 	dir=${configured:-$dir}
-	# Beside Redis's files, the server uses a subdirectory. It needs to read those files too.
+	# If the volume contains Redis's files, the server stores its data in a subdirectory. Use the
+	# parent directory, because the server must also be able to read those files.
 	if [[ $dir == */vega-data ]] && on_volume "${dir%vega-data}"; then
 		dir=${dir%vega-data}
 	fi
-	# The directory of Redis's setting dir must exist already, so that the server can refuse a misspelled name.
+	# Do not create a directory named by Redis's dir setting. It must already exist, so that the server
+	# can reject a misspelled path.
 	if [[ $setting != *"flag of Redis" || ( $dir == */vega-data && -d ${dir%vega-data} ) ]]; then
-		mkdir -p -- "$dir" 2>/dev/null || true # a server that needs the directory reports the error
+		mkdir -p -- "$dir" 2>/dev/null || true # the server reports the error if it needs the directory
 	fi
 fi
 
@@ -43,13 +48,14 @@ as_user=(setpriv --reuid "$uid" --regid "$gid" --clear-groups --no-new-privs)
 
 if ! "${as_user[@]}" true 2>/dev/null; then
 	echo "$name: VegaDB does not run as root, and this container is not allowed to change its user:" \
-		"set the user to $uid (user: or runAsUser), or add the capabilities SETUID and SETGID" >&2
+		"set the user to $uid (user: or runAsUser), or add the SETUID and SETGID capabilities" >&2
 	exit 1
 fi
 
-# Docker creates the directory of a bind mount for root, and a Redis that a shell has started writes its files as root.
-# Only a volume or an empty directory is changed, never the image's own files. A failure is not fatal, because the file
-# may be a read-only mount that the server does not write.
+# Fix file ownership. Docker creates a missing bind mount directory as root, and Redis writes its
+# files as root if it was started from a shell. Only volumes and empty directories are changed,
+# never the image's own files. Failures are ignored, because a file may be a read-only mount that
+# the server never writes to.
 if $starts_server && [[ -d $dir ]]; then
 	dir=$(realpath -- "$dir")
 	if on_volume "$dir" || [[ -z $(ls -A "$dir") ]]; then

@@ -1,5 +1,6 @@
-# `make manifests` renders packaging/kubernetes with these values. They keep the names, selector, ports, user,
-# Secret, sizes and scheduling of release 0.2.0, so that its clusters upgrade in place.
+# `make manifests` uses these values to render packaging/kubernetes. They preserve the names,
+# selector, ports, user, Secret, sizes and scheduling rules from release 0.2.0, so that clusters
+# created with that release can be upgraded in place.
 image: {repository: vegadb, pullPolicy: null}
 selectorLabels: {app: vega}
 service: {port: 8342, type: null}

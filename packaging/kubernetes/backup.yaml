@@ -12,7 +12,7 @@ spec:
   resources: {requests: {storage: 100Gi}}
 ---
 # An old backup is removed only after the new one is complete.
-# To alert on its age, use kube_cronjob_status_last_successful_time of kube-state-metrics.
+# To alert on backup age, use kube_cronjob_status_last_successful_time from kube-state-metrics.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -81,7 +81,8 @@ spec:
               command: [vega-client]
               args: [backup, "/backups", --keep=14]
 ---
-# Only a template for `kubectl create job --from`. It is suspended, its date never comes, and it names no backup.
+# This CronJob is only a template for `kubectl create job --from`. To prevent an accidental restore,
+# it is suspended, is scheduled for February 31, and does not specify a backup.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -93,7 +94,7 @@ spec:
   suspend: true
   jobTemplate:
     spec:
-      backoffLimit: 0 # a later attempt could overwrite newer writes
+      backoffLimit: 0 # a retry could overwrite newer writes
       template:
         metadata:
           labels:
@@ -151,14 +152,16 @@ spec:
               args:
                 - |
                   if [[ -z $BACKUP ]]; then
-                    echo "Nothing was restored. Set the variable BACKUP to the name of a backup in /backups."
+                    echo "Nothing was restored. Set the BACKUP variable to the name of a backup in /backups."
                     ls /backups
                     exit 1
                   fi
                   exec vega-client restore "/backups/$BACKUP" $FLAGS
 ---
-# Only a template for `kubectl create job --from`. It is suspended, its date never comes, and it names no moment.
-# A full undo needs memory for the data that it restores, which a server's pod cannot spare.
+# This CronJob is only a template for `kubectl create job --from`. To prevent an accidental undo,
+# it is suspended, is scheduled for February 31, and does not specify a point in time.
+# A full undo runs as a separate job because it needs memory for all the data that it restores,
+# which a server pod cannot spare.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -170,7 +173,7 @@ spec:
   suspend: true
   jobTemplate:
     spec:
-      backoffLimit: 0 # a later attempt could overwrite newer writes
+      backoffLimit: 0 # a retry could overwrite newer writes
       template:
         metadata:
           labels:
@@ -227,7 +230,7 @@ spec:
               args:
                 - |
                   if [[ -z $FLAGS ]]; then
-                    echo "Nothing was undone. Set the variable FLAGS to the flags of vega-client undo, such as --before=ID."
+                    echo "Nothing was undone. Set the FLAGS variable to the flags for vega-client undo, such as --before=ID."
                     vega-client history
                     exit 1
                   fi

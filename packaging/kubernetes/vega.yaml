@@ -1,5 +1,5 @@
 # Generated from the Helm chart by `make manifests`. Do not edit: see docs/kubernetes.md#without-helm.
-# For applications. Every ready pod serves all keys.
+# The Service that applications connect to. Any ready pod can serve any key.
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,7 +13,8 @@ spec:
     - {name: clients, port: 8342}
     - {name: redis-cluster, port: 8345}
 ---
-# A DNS name for each pod. A node needs the names of the others before it is ready.
+# A headless Service that gives each pod a DNS name. It includes pods that are not ready, because a
+# node must resolve its peers before it can become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -52,7 +53,7 @@ metadata:
 spec:
   serviceName: vega-nodes
   replicas: 3
-  podManagementPolicy: Parallel # no node is ready without a majority
+  podManagementPolicy: Parallel # a node cannot become ready until a majority is running
   minReadySeconds: 30
   selector:
     matchLabels:
@@ -72,7 +73,7 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 30 # the node transfers its leaderships and flushes its log
+      terminationGracePeriodSeconds: 30 # time to transfer leadership and flush the log
       topologySpreadConstraints:
         - maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
@@ -131,7 +132,8 @@ spec:
             httpGet: {path: /readyz, port: admin, scheme: HTTP}
             periodSeconds: 2
             timeoutSeconds: 2
-          # New connections keep arriving until every machine has taken the pod out of the Service.
+          # Delay the shutdown, because new connections keep arriving until every machine has removed the
+          # pod from the Service.
           lifecycle: {preStop: {exec: {command: [sleep, "3"]}}}
           resources:
             limits:

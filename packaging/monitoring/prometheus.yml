@@ -1,9 +1,11 @@
-# Prometheus watches the cluster of docs/deploy.md, which has TLS and users.
+# Prometheus configuration for the cluster described in docs/deploy.md, which uses TLS and
+# authentication.
 #
 #   prometheus --config.file=prometheus.yml
 #
-# Put three files beside this one: vegadb-rules.yml, the cluster's ca.crt, and prometheus.password
-# with the password of the user prometheus. That user needs one right: +info.
+# Put three files in the same directory as this one: vegadb-rules.yml, the cluster's ca.crt, and
+# prometheus.password, which contains the password of the prometheus user. That user needs only the
+# +info permission.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -12,14 +12,14 @@ tests:
     alert_rule_test:
       - eval_time: 10m
         alertname: VegaDBMemoryNearLimit
-        exp_alerts: # a node without a limit is never near it
+        exp_alerts: # the alert does not fire for a node without a limit
           - exp_labels: {instance: limited, severity: ticket}
             exp_annotations:
-              summary: "limited has used more than 80 % of memory-limit; past it writes are refused"
+              summary: "limited is using more than 80% of memory-limit; writes will be rejected at the limit"
               runbook: docs/sizing.md
 
   - interval: 15s
-    input_series: # two nodes see the same three partitions without a leader, a third one is cut off and knows nothing of it
+    input_series: # two nodes report the same three leaderless partitions; an isolated third node reports none
       - {series: 'vegadb_cluster_partitions_without_leader{job="vegadb", instance="a"}', values: '0x4 3x10 0x10'}
       - {series: 'vegadb_cluster_partitions_without_leader{job="vegadb", instance="b"}', values: '0x4 3x10 0x10'}
       - {series: 'vegadb_cluster_partitions_without_leader{job="vegadb", instance="c"}', values: '0x24'}
@@ -30,12 +30,12 @@ tests:
         exp_alerts:
           - exp_labels: {job: vegadb, severity: page}
             exp_annotations:
-              summary: "3 partitions have no leader: their keys are not served"
+              summary: "3 partitions have no leader, so their keys are unavailable"
               runbook: docs/deploy.md
       - {eval_time: 5m, alertname: VegaDBPartitionsWithoutLeader, exp_alerts: []}
 
   - interval: 15s
-    input_series: # a busy node always has a young batch
+    input_series: # a busy node always has a recently started transaction batch
       - {series: 'vegadb_transaction_oldest_pending_seconds{job="vegadb", instance="a"}', values: '0.002x20'}
       - {series: 'vegadb_transaction_oldest_pending_seconds{job="vegadb", instance="b"}', values: '0x4 5 20 0x10'}
     alert_rule_test:
@@ -45,7 +45,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: vegadb, severity: page}
             exp_annotations:
-              summary: "a transaction across partitions has locked keys for 20 s: requests for them fail"
+              summary: "a cross-partition transaction has held locks for 20 s, so requests for its keys are failing"
               runbook: docs/monitoring.md
       - {eval_time: 2m, alertname: VegaDBTransactionPending, exp_alerts: []}
 
@@ -59,11 +59,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: vegadb, instance: a, severity: page}
             exp_annotations:
-              summary: "a does not answer"
+              summary: "a is not responding"
               runbook: docs/errors.md
 
   - interval: 1m
-    input_series: # one certificate is good for 20 days, one for 10
+    input_series: # one certificate is valid for 20 days, the other for 10
       - {series: 'vegadb_tls_certificate_expiry_timestamp_seconds{instance="a", port="data"}', values: '1728000x130'}
       - {series: 'vegadb_tls_certificate_expiry_timestamp_seconds{instance="a", port="peer"}', values: '864000x130'}
     alert_rule_test:
@@ -72,11 +72,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, port: peer, severity: ticket}
             exp_annotations:
-              summary: "a: the certificate of the peer port expires in 9d 22h 0m 0s"
+              summary: "a: the certificate for the peer port expires in 9d 22h 0m 0s"
               runbook: docs/security.md
 
   - interval: 1m
-    input_series: # the uploads of a have stopped; b catches up after a short outage
+    input_series: # node a has stopped uploading; node b catches up after a short outage
       - {series: 'vegadb_archive_lag_seconds{instance="a"}', values: '0+60x10'}
       - {series: 'vegadb_archive_lag_seconds{instance="b"}', values: '1 1 30 90 1x7'}
     alert_rule_test:
@@ -86,7 +86,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: page}
             exp_annotations:
-              summary: "the archive lacks the last 5m 0s of the writes at a"
+              summary: "the archive is missing the last 5m 0s of writes from a"
               runbook: docs/backups.md#a-continuous-archive
 
   - interval: 1m
@@ -99,7 +99,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
-              summary: "a has found a gap in the archive: run vega-client backup verify"
+              summary: "a has found a gap in the archive; run vega-client backup verify"
               runbook: docs/backups.md#a-continuous-archive
       - {eval_time: 70m, alertname: VegaDBArchiveGap, exp_alerts: []}
 
@@ -118,7 +118,7 @@ tests:
               runbook: docs/backups.md#nightly-backups
 
   - interval: 15s
-    input_series: # an old gap is no news
+    input_series: # the alert clears once the gap is no longer recent
       - {series: 'vegadb_history_gaps_total{instance="a"}', values: '0x4 1x80'}
     alert_rule_test:
       - eval_time: 2m
@@ -126,12 +126,12 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
-              summary: "a has lost records of the change log: undo and change feeds need another replica for them"
+              summary: "a has lost change log records; undo and change feeds must read them from another replica"
               runbook: docs/undo.md
       - {eval_time: 20m, alertname: VegaDBHistoryGap, exp_alerts: []}
 
   - interval: 15s
-    input_series: # a new replica lacks a base snapshot for a moment; the archive fails from minute 1 on
+    input_series: # a new replica briefly has no base snapshot; the archive fails from minute 1 onward
       - {series: 'vegadb_safety_net_unusable{instance="a", net="undo"}', values: '0x4 1 1 0x20'}
       - {series: 'vegadb_safety_net_unusable{instance="a", net="archive"}', values: '0x3 1x22'}
     alert_rule_test:
@@ -141,7 +141,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, net: archive, severity: page}
             exp_annotations:
-              summary: "archive does not work on a: vega-client cluster status says why, and what to do"
+              summary: "archive is not working on a; run vega-client cluster status for the cause and the fix"
               runbook: docs/deploy.md#check-the-status
 
   - interval: 1m
@@ -155,12 +155,12 @@ tests:
         exp_alerts:
           - exp_labels: {job: vegadb, severity: page}
             exp_annotations:
-              summary: "the replicas of 2 partitions hold different data: vega-client cluster status names them"
+              summary: "the replicas of 2 partitions have diverged; run vega-client cluster status to list them"
               runbook: docs/repair.md#replicas-that-differ
       - {eval_time: 7m, alertname: VegaDBReplicasDiffer, exp_alerts: []}
 
   - interval: 1m
-    input_series: # a lockout in minute 2, and a users file that is refused from minute 1 on
+    input_series: # a lockout occurs in minute 2, and the users file is rejected from minute 1 onward
       - {series: 'vegadb_auth_lockouts_total{instance="a"}', values: '0 0 40x10'}
       - {series: 'vegadb_users_file_refused{instance="a"}', values: '0 1x11'}
     alert_rule_test:
@@ -170,7 +170,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
-              summary: "a refuses all logins from an address after too many wrong passwords: its log names the address"
+              summary: "a has locked out an address after too many failed logins; see its log for the address"
               runbook: docs/security.md
       - {eval_time: 10m, alertname: VegaDBLoginsLockedOut, exp_alerts: []}
       - eval_time: 10m
@@ -178,7 +178,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
-              summary: "a has not applied its edited users file: vega-client cluster status says why"
+              summary: "a has not applied the changes to its users file; run vega-client cluster status for the reason"
               runbook: docs/security.md
 
   - interval: 1m
@@ -191,7 +191,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: vegadb, instance: a, severity: ticket}
             exp_annotations:
-              summary: "a cannot reach a node that others reach: vega-client cluster status names the link"
+              summary: "a cannot reach a node that other nodes can reach; run vega-client cluster status to identify the link"
               runbook: docs/cluster.md#a-broken-link
       - {eval_time: 7m, alertname: VegaDBLinkBroken, exp_alerts: []}
 

@@ -1,5 +1,8 @@
-# Alerts for VegaDB. Each one means that a person should look; the page in `runbook` says what to do.
-# severity "page": clients notice, or data is at risk. severity "ticket": they will, if nobody acts.
+# Alerting rules for VegaDB. Every alert requires human attention, and its `runbook` annotation
+# points to the page that explains what to do.
+#
+# Severity "page" means that clients are affected or data is at risk. Severity "ticket" means that
+# this will eventually happen unless someone intervenes.
 groups:
   - name: vegadb
     rules:
@@ -8,14 +11,14 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is not responding"
           runbook: docs/errors.md
       - alert: VegaDBNotReady
         expr: vegadb_ready == 0
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} runs but serves no data; /readyz says why"
+          summary: "{{ $labels.instance }} is running but not ready to serve data; see /readyz for the reason"
           runbook: docs/errors.md
 
       # Disk
@@ -24,39 +27,39 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes: the disk has no room for the log"
+          summary: "{{ $labels.instance }} is rejecting writes because there is no disk space for the log"
           runbook: docs/sizing.md#disk-log-and-snapshots
       - alert: VegaDBDiskTooSlow
         expr: increase(vegadb_log_refused_writes_total{reason="busy"}[5m]) > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes with BUSY: the disk cannot keep up"
+          summary: "{{ $labels.instance }} is rejecting writes with BUSY because the disk cannot keep up"
           runbook: docs/monitoring.md
       - alert: VegaDBSlowSync
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(vegadb_log_fsync_duration_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: 1 % of the fsyncs take more than 100 ms, and writes wait for them"
+          summary: "{{ $labels.instance }}: p99 fsync latency is above 100 ms, which delays writes"
           runbook: docs/monitoring.md
       - alert: VegaDBSnapshotsFail
         expr: increase(vegadb_snapshots_total{result="failed"}[15m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} cannot write snapshots: its log grows"
+          summary: "{{ $labels.instance }} cannot write snapshots, so its log keeps growing"
           runbook: docs/sizing.md#disk-log-and-snapshots
       - alert: VegaDBHistoryGap
         expr: increase(vegadb_history_gaps_total[15m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has lost records of the change log: undo and change feeds need another replica for them"
+          summary: "{{ $labels.instance }} has lost change log records; undo and change feeds must read them from another replica"
           runbook: docs/undo.md
       - alert: VegaDBDamagedReplica
         expr: vegadb_replicas_damaged > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} replicas with damaged snapshots that the other nodes have not replaced"
+          summary: "{{ $labels.instance }} has {{ $value }} replicas with corrupt snapshots that have not been restored from other nodes"
           runbook: docs/repair.md
 
       - alert: VegaDBSafetyNetUnusable
@@ -64,51 +67,53 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.net }} does not work on {{ $labels.instance }}: vega-client cluster status says why, and what to do"
+          summary: "{{ $labels.net }} is not working on {{ $labels.instance }}; run vega-client cluster status for the cause and the fix"
           runbook: docs/deploy.md#check-the-status
       - alert: VegaDBBackupOld
-        # vega-backup.service writes the time to a file, which node_exporter reads. It writes nothing when it fails.
+        # After each successful backup, vega-backup.service writes this timestamp to a file that
+        # node_exporter reads. A failed backup does not update it.
         expr: time() - max by (cluster) (vegadb_backup_last_success_timestamp_seconds) > 30 * 3600
         labels: {severity: ticket}
         annotations:
           summary: "the latest backup of cluster {{ $labels.cluster }} is {{ humanizeDuration $value }} old"
           runbook: docs/backups.md#nightly-backups
       - alert: VegaDBArchiveLags
-        # After a longer outage than the setting history, the archive has a gap.
+        # If uploads stop for longer than the history setting, the archive will have a gap.
         expr: vegadb_archive_lag_seconds > 60
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "the archive lacks the last {{ humanizeDuration $value }} of the writes at {{ $labels.instance }}"
+          summary: "the archive is missing the last {{ humanizeDuration $value }} of writes from {{ $labels.instance }}"
           runbook: docs/backups.md#a-continuous-archive
       - alert: VegaDBArchiveGap
-        # The nodes mend the newest restore point by themselves, but earlier moments are lost.
+        # The nodes automatically repair the latest restore point, but earlier points in time are
+        # lost.
         expr: increase(vegadb_archive_gaps_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has found a gap in the archive: run vega-client backup verify"
+          summary: "{{ $labels.instance }} has found a gap in the archive; run vega-client backup verify"
           runbook: docs/backups.md#a-continuous-archive
 
       # Memory and connections
       - alert: VegaDBMemoryNearLimit
-        # A limit of 0 means none. The comparison in brackets drops those nodes.
+        # A limit of 0 means unlimited. The comparison in parentheses filters out those nodes.
         expr: vegadb_memory_used_bytes > 0.8 * (vegadb_memory_limit_bytes > 0)
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has used more than 80 % of memory-limit; past it writes are refused"
+          summary: "{{ $labels.instance }} is using more than 80% of memory-limit; writes will be rejected at the limit"
           runbook: docs/sizing.md
       - alert: VegaDBMemoryLimitReached
         expr: increase(vegadb_memory_refused_writes_total[5m]) > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes: memory-limit is reached"
+          summary: "{{ $labels.instance }} is rejecting writes because it has reached memory-limit"
           runbook: docs/sizing.md
       - alert: VegaDBClientReadsTooSlowly
         expr: increase(vegadb_connections_closed_total{reason="output_limit"}[5m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} closes connections of clients that ask for more than they read"
+          summary: "{{ $labels.instance }} is disconnecting clients that do not read their replies fast enough"
           runbook: docs/errors.md
 
       # Users
@@ -116,14 +121,14 @@ groups:
         expr: increase(vegadb_auth_lockouts_total[5m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} refuses all logins from an address after too many wrong passwords: its log names the address"
+          summary: "{{ $labels.instance }} has locked out an address after too many failed logins; see its log for the address"
           runbook: docs/security.md
       - alert: VegaDBUsersFileRefused
         expr: vegadb_users_file_refused == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has not applied its edited users file: vega-client cluster status says why"
+          summary: "{{ $labels.instance }} has not applied the changes to its users file; run vega-client cluster status for the reason"
           runbook: docs/security.md
 
       # Certificates and clocks
@@ -132,41 +137,42 @@ groups:
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: the certificate of the {{ $labels.port }} port expires in {{ humanizeDuration $value }}"
+          summary: "{{ $labels.instance }}: the certificate for the {{ $labels.port }} port expires in {{ humanizeDuration $value }}"
           runbook: docs/security.md
       - alert: VegaDBClockJumped
         expr: increase(vegadb_clock_jumps_total[15m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "the system clock of {{ $labels.instance }} has jumped by more than 10 s; keys expire by the new time"
+          summary: "the system clock on {{ $labels.instance }} has jumped by more than 10 s; key expiration now follows the new time"
           runbook: docs/sizing.md
 
-      # Cluster. Every node reports what it knows of the whole cluster: the maximum is the truth that hurts.
+      # Cluster. Every node reports its own view of the whole cluster, so these alerts use the worst
+      # value that any node reports.
       - alert: VegaDBPartitionsWithoutLeader
         expr: max by (job) (vegadb_cluster_partitions_without_leader) > 0
         for: 15s
         labels: {severity: page}
         annotations:
-          summary: "{{ $value }} partitions have no leader: their keys are not served"
+          summary: "{{ $value }} partitions have no leader, so their keys are unavailable"
           runbook: docs/deploy.md
       - alert: VegaDBPartitionsWithoutMajority
         expr: max by (job) (vegadb_cluster_partitions_without_majority) > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $value }} partitions have lost their majority: they stay unavailable until nodes come back"
+          summary: "{{ $value }} partitions have lost their majority and are unavailable until enough nodes return"
           runbook: docs/recovery.md#replace-a-dead-node
       - alert: VegaDBReplicasDiffer
         expr: max by (job) (vegadb_cluster_partitions_differing) > 0
         labels: {severity: page}
         annotations:
-          summary: "the replicas of {{ $value }} partitions hold different data: vega-client cluster status names them"
+          summary: "the replicas of {{ $value }} partitions have diverged; run vega-client cluster status to list them"
           runbook: docs/repair.md#replicas-that-differ
       - alert: VegaDBLinkBroken
         expr: vegadb_cluster_broken_links > 0
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} cannot reach a node that others reach: vega-client cluster status names the link"
+          summary: "{{ $labels.instance }} cannot reach a node that other nodes can reach; run vega-client cluster status to identify the link"
           runbook: docs/cluster.md#a-broken-link
       - alert: VegaDBReplicaHalted
         expr: vegadb_replicas_halted > 0
@@ -178,28 +184,28 @@ groups:
         expr: max by (job) (vegadb_transaction_oldest_pending_seconds) > 15
         labels: {severity: page}
         annotations:
-          summary: "a transaction across partitions has locked keys for {{ $value }} s: requests for them fail"
+          summary: "a cross-partition transaction has held locks for {{ $value }} s, so requests for its keys are failing"
           runbook: docs/monitoring.md
       - alert: VegaDBPartitionsDegraded
         expr: max by (job) (vegadb_cluster_partitions_degraded) > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} partitions miss a replica: one failure less to spare"
+          summary: "{{ $value }} partitions are missing a replica and can tolerate one fewer failure"
           runbook: docs/recovery.md#replace-a-dead-node
       - alert: VegaDBCutOff
         expr: time() - vegadb_cluster_meta_contact_timestamp_seconds > 15
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has not heard the leader of the meta group for {{ humanizeDuration $value }}"
+          summary: "{{ $labels.instance }} has not heard from the meta group's leader for {{ humanizeDuration $value }}"
           runbook: docs/errors.md
       - alert: VegaDBElections
         expr: sum by (job) (increase(vegadb_raft_elections_total[15m])) > 100
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "leaders are elected again and again: nodes pause, or the network or a disk stalls"
+          summary: "leader elections are unusually frequent; check for node pauses and network or disk stalls"
           runbook: docs/monitoring.md
       - alert: VegaDBRaftLoopBusy
         expr: rate(vegadb_raft_worker_busy_seconds_total[5m]) > 0.8

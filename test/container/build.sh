@@ -1,8 +1,12 @@
 #!/usr/bin/env bash
-# build.sh DIR [FLAGS OF podman build] builds the Dockerfile as the image "vegadb". It needs Debian and root.
+# Builds the Dockerfile and tags the image "vegadb". Requires Debian and root.
 #
-# It works without a registry, because it makes the two base images itself: Debian with debootstrap, and golang from that
-# and this machine's Go. They are kept in DIR, apart from the machine's own images. DIR/podman runs podman on that store.
+# Usage: build.sh DIR [PODMAN BUILD FLAGS]
+#
+# The script does not need a registry, because it creates both base images locally. It builds the
+# Debian image with debootstrap, and the golang image from Debian plus this machine's Go toolchain.
+# The images are stored in DIR, separately from the machine's own images. DIR/podman is a wrapper
+# that runs podman against that store.
 set -euo pipefail
 mkdir -p "$1"
 dir="$(realpath "$1")"
@@ -16,7 +20,7 @@ fi
 
 cat >"$dir/containers.conf" <<END
 [containers]
-# podman's defaults are above the hard limits of some machines.
+# podman's default ulimits exceed the hard limits of some machines.
 default_ulimits = ["nofile=$(ulimit -Hn):$(ulimit -Hn)", "nproc=20000:20000"]
 log_driver = "k8s-file"
 [engine]
@@ -44,7 +48,9 @@ golang="$(sed -n 's/^FROM \(golang:[^ ]*\).*/\1/p' Dockerfile)"
 debian="$(sed -n 's/^FROM \(debian:[^ ]*\).*/\1/p' Dockerfile)"
 if ! "$podman" image exists "docker.io/library/$debian" || ! "$podman" image exists "docker.io/library/$golang"; then
 	release="${debian#debian:}"
-	[ -x "$dir/debian/bin/bash" -a ! -d "$dir/debian/debootstrap" ] || debootstrap --variant=minbase "${release%-slim}" "$dir/debian"
+	if [ ! -x "$dir/debian/bin/bash" ] || [ -d "$dir/debian/debootstrap" ]; then
+		debootstrap --variant=minbase "${release%-slim}" "$dir/debian"
+	fi
 	rm -f "$dir"/debian/var/cache/apt/archives/*.deb
 	path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 	tar -C "$dir/debian" -c . | "$podman" import --quiet --change "ENV PATH=$path" - "docker.io/library/$debian"

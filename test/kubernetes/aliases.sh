@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Tests two aliases in one release, and the recovery tools in their small pods (`make test-kubernetes`).
-# common.sh describes the variables.
+# Tests a release that includes the chart twice under different aliases, and checks that the
+# recovery tools work in pods with little memory. Run it with `make test-kubernetes`. See common.sh
+# for the environment variables.
 # shellcheck source=test/kubernetes/common.sh
 source "$(dirname "$0")/common.sh"
 
@@ -35,7 +36,7 @@ write_parent $chart cache queue
 upgrade --values - <<END
 queue:
   image: {repository: "$IMAGE"}
-  auth: {existingSecret: shop-vegadb-auth} # so a client that reaches the wrong database gets no error
+  auth: {existingSecret: shop-vegadb-auth} # shared, so that authentication does not hide misrouted clients
   resources: {limits: {memory: 256Mi}}
   commonLabels: {team: shop}
   networkPolicy: {enabled: true}
@@ -50,9 +51,9 @@ step "reach the admin port by its full name"
 host=shop-queue-1.shop-queue-nodes.$namespace.svc.cluster.local
 reply=$(kubectl exec shop-queue-0 -- bash -c \
 	"exec 3<>/dev/tcp/$host/8343 && printf 'GET /metrics HTTP/1.0\r\nHost: $host\r\n\r\n' >&3 && cat <&3")
-[[ $reply == "HTTP/1.0 401"* ]] || fail "the admin port replied $reply, want a request for the password"
+[[ $reply == "HTTP/1.0 401"* ]] || fail "the admin port replied $reply, want an authentication challenge"
 
-step "read and undo the past of one key in a nearly full pod"
+step "read one key's history and undo a write in a nearly full pod"
 fill='for i = 1, 1000 do redis.call("SET", ARGV[1] .. ":" .. i, string.rep("x", 1000)) end'
 batches=0
 while reply=$(queue EVAL "$fill" 0 "fill:$batches" 2>&1); do batches=$((batches + 1)); done
@@ -62,7 +63,7 @@ queue SET price 100
 moment=$(kubectl exec shop-queue-0 -- date -u +%FT%T.%3NZ)
 queue SET price 1
 for pod in shop-queue-{0..2}; do # one of them is the leader
-	expect 100 kubectl exec $pod -- vega-client history price --at "$moment"
+	expect 100 kubectl exec "$pod" -- vega-client history price --at "$moment"
 done
 queue undo --key price --overwrite
 expect 100 queue GET price

@@ -1,29 +1,31 @@
-# The setup that run.sh and aliases.sh share. It creates a namespace, and deletes it when the script exits.
-# The cluster needs three machines, and volumes for claims without a storage class.
+# Shared setup for run.sh and aliases.sh. It creates a namespace and deletes it when the script
+# exits. The cluster must have three machines and must provision volumes for claims that do not
+# specify a storage class. The scripts use these environment variables:
 #
-#   CONTEXT                  the cluster, as named in your kubeconfig. The current context is never used
-#   IMAGE                    VegaDB's image with its tag, which the machines must have or be able to pull
-#   FROM                     the commit of the last release, whose chart is upgraded
-#   OLD_IMAGE                the image of that release. The default is IMAGE
-#   MACHINE_OFF, MACHINE_ON  optional commands that get the name of a machine, and switch it off and on
+#   CONTEXT                  the kubeconfig context to test in (the current context is never used)
+#   IMAGE                    the VegaDB image and tag, which the machines must have or be able to pull
+#   FROM                     the commit of the last release, whose chart the tests upgrade from
+#   OLD_IMAGE                the image for that release (defaults to IMAGE)
+#   MACHINE_OFF, MACHINE_ON  optional commands that turn the named machine off and on
 # shellcheck shell=bash
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-: "${CONTEXT:?name the cluster to test in, such as CONTEXT=kind-kind}" "${IMAGE:?name the image, such as IMAGE=vegadb:test}"
-[[ -z ${MACHINE_OFF:-} ]] || : "${MACHINE_ON:?MACHINE_OFF needs it}"
+: "${CONTEXT:?specify the cluster to test in, such as CONTEXT=kind-kind}" "${IMAGE:?specify the image, such as IMAGE=vegadb:test}"
+[[ -z ${MACHINE_OFF:-} ]] || : "${MACHINE_ON:?required when MACHINE_OFF is set}"
 namespace=vegadb-test-$RANDOM$RANDOM
 chart=packaging/helm/vegadb
 machine_off=
 work=$(mktemp -d)
+# shellcheck disable=SC2034 # The scripts that source this file use old_chart.
 old_chart=$work/$chart
-git archive "${FROM:?name the commit of the last release}" $chart | tar -x -C "$work"
+git archive "${FROM:?specify the commit of the last release}" $chart | tar -x -C "$work"
 
 kubectl() { command kubectl --context "$CONTEXT" --namespace $namespace "$@"; }
 helm() { command helm --kube-context "$CONTEXT" --namespace $namespace "$@"; }
 step() { echo "== $(date +%T) $*"; }
 fail() { echo "FAIL: $*" >&2 && exit 1; }
 
-# expect VALUE COMMAND… compares the command's output.
+# expect VALUE COMMAND… fails unless the command prints VALUE.
 expect() {
 	local got
 	got=$("${@:2}")

@@ -10,18 +10,19 @@ fail() { echo "FAIL: $*" >&2 && exit 1; }
 scripts/manifests.sh "$work"
 diff -ru --exclude kustomization.yaml packaging/kubernetes "$work" || fail "the manifests are stale: run make manifests"
 
-# renders VALUES TEXT expects TEXT in the output. No rendering may contain a Secret, or a job that starts by itself.
+# renders VALUES TEXT renders the chart with VALUES and expects TEXT in the output. The output must
+# not contain a Secret, or a job that starts automatically.
 renders() {
 	helm lint --quiet --strict $chart --set "$minimum,$1"
 	helm template vega $chart --set "$minimum,$1" >"$work/output"
-	grep -qF -- "$2" "$work/output" || fail "with $1, the output lacks $2"
+	grep -qF -- "$2" "$work/output" || fail "with $1, the output does not contain $2"
 	! grep -E '^kind: (Secret|Job)$|helm.sh/hook' "$work/output" || fail "with $1, the output has a Secret, a Job or a hook"
 }
 
-# refuses VALUES TEXT expects an error that contains TEXT.
+# refuses VALUES TEXT expects rendering with VALUES to fail with an error that contains TEXT.
 refuses() {
 	! helm template vega $chart --set "$minimum,$1" &>"$work/output" || fail "the chart accepts $1"
-	grep -qF -- "$2" "$work/output" || fail "with $1, the error lacks $2: $(<"$work/output")"
+	grep -qF -- "$2" "$work/output" || fail "with $1, the error does not contain $2: $(<"$work/output")"
 }
 
 minimum=image.repository=vegadb,auth.existingSecret=own
@@ -40,6 +41,7 @@ renders backup.s3Url=s3://bucket/path,backup.existingSecret=aws '[backup, "s3://
 renders topologySpread.topologyKey=topology.kubernetes.io/zone "labels['topology.kubernetes.io/zone']"
 renders $tls,tls.optional=true --tls-optional=true
 renders backup.enabled=false 'name: vega-undo'
+# shellcheck disable=SC2016 # Kubernetes expands $(POD) and $(NAMESPACE), not the shell.
 renders clusterDomain=example.test ',$(POD).vega-nodes.$(NAMESPACE).svc.example.test'
 renders global.imageRegistry=mirror,global.unknown=1,image.registry=host '"mirror/vegadb:latest"'
 renders global.imageRegistry=mirror,image.repository=host:5000/team/vegadb '"mirror/team/vegadb:latest"'
@@ -56,7 +58,8 @@ for line in '  namespace: "other"' '    team: shop'; do
 	(($(grep -cxF "$line" "$work/output") == objects)) || fail "not all $objects objects have $line"
 done
 
-# Aliases need different names and selectors, even if the release's name leaves no space for them.
+# Aliases must produce different names and selectors, even if the release name is so long that the
+# alias is truncated.
 mkdir -p "$work/shop/charts"
 cp -r $chart "$work/shop/charts"
 echo '{"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": [
@@ -64,13 +67,15 @@ echo '{"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": [
 for release in vega "$(printf 'long%.0s' {1..13})"; do
 	helm template "$release" "$work/shop" --set "cache.${minimum//,/,cache.},job_Queue.${minimum//,/,job_Queue.}" >"$work/output"
 	for field in serviceName app.kubernetes.io/name; do
-		(($(grep -oE "$field: [a-z0-9-]+$" "$work/output" | sort -u | wc -l) == 2)) || fail "the aliases of $release lack two valid values of $field"
+		(($(grep -oE "$field: [a-z0-9-]+$" "$work/output" | sort -u | wc -l) == 2)) || fail "the aliases of $release do not have two distinct, valid values for $field"
 	done
 done
 
-# A copy of the chart looks up its pods in the values, so that the upgrade check runs without a cluster.
+# To test the upgrade check without a cluster, patch a copy of the chart to read the state of the
+# pods from values instead of calling lookup.
 cp -r $chart "$work/upgrade"
 rm "$work/upgrade/values.schema.json"
+# shellcheck disable=SC2016 # The dollar signs belong to Helm template variables.
 sed -i -e 's/$set := lookup .* -}}/$set := dict "spec" (dict "replicas" .Values.replicaCount) -}}/' \
 	-e 's/$pod := lookup .* -}}/$pod := ternary dict (first $).Values.ready (lt . (int (first $).Values.down)) -}}/' \
 	"$work/upgrade/templates/_upgrade.tpl"
@@ -78,7 +83,7 @@ echo '{{ include "vegadb.checkRestart" (list . "new") }}' >"$work/upgrade/templa
 while read -r pods down want; do
 	got=$(helm template vega "$work/upgrade" --set "$minimum,replicaCount=$pods,down=$down" \
 		--set-json 'ready={"metadata": {}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}}' 2>&1) || true
-	[[ $got == *"$want"* ]] || fail "with $down of $pods pods down, the output lacks $want: $got"
+	[[ $got == *"$want"* ]] || fail "with $down of $pods pods down, the output does not contain $want: $got"
 done <<END
 3 0 kind: StatefulSet
 3 1 this upgrade would restart
@@ -87,7 +92,8 @@ done <<END
 4 3 kind: StatefulSet
 END
 
-# In the same way, check that the content of the dictionary is part of the pod template.
+# Use the same technique to check that the pod template depends on the dictionary's contents.
+# shellcheck disable=SC2016 # The dollar signs belong to Helm template variables.
 sed -i 's/$secret := lookup .* -}}/$secret := $.Values.secret -}}/' "$work/upgrade/templates/statefulset.yaml"
 rm "$work/upgrade/templates/check.yaml"
 helm template vega "$work/upgrade" --set "$minimum,compression.existingSecret=trained" \
@@ -99,7 +105,7 @@ refuses compression.dictionaryKey=a/b dictionaryKey
 refuses resources.limit.memory=1Gi limit
 refuses networkPolicy.enable=true enable
 refuses auth.existingSecret= 'set auth.existingSecret'
-refuses image.repository= 'name the image'
+refuses image.repository= 'an image is required'
 refuses tls.enabled=true tls.existingSecret
 refuses auth.user=ops auth.usersKey
 refuses replicaCount=2 replicaCount

@@ -1,16 +1,18 @@
 #!/usr/bin/env bash
-# The load of run.sh, which runs in a pod until /scratch/stop exists. `vega-client check` verifies that reads and writes
-# are linearizable. Meanwhile this script adds a document every second through the Service, and a search must count them all.
-# The argument is the name of a new search index.
+# Generates load for run.sh. It runs in a pod until /scratch/stop exists. `vega-client check`
+# verifies that reads and writes are linearizable. At the same time, this script adds one document
+# per second through the Service and checks that a search finds all of them. The argument is the
+# name of the search index to create.
 set -euo pipefail
 index=$1
 fail() { echo "FAIL: $*" >&2 && exit 1; }
 
-# send repeats a command for up to a minute, because a Service keeps sending connections to a dead machine for a while.
+# send retries a command for up to a minute, because a Service keeps routing connections to a dead
+# machine for a while.
 send() {
 	local deadline=$((SECONDS + 60))
 	until reply=$(vega-client --timeout 5s "$@" 2>&1); do
-		echo "$(date +%T) repeating $*: $reply"
+		echo "$(date +%T) retrying $*: $reply"
 		[[ $reply != *INDEXING* ]] || fail "no replica had the index"
 		((SECONDS < deadline)) || fail "$1 failed for a minute"
 		sleep 1

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Tests the life of one cluster on a real Kubernetes (`make test-kubernetes`). common.sh describes the variables.
+# Tests the full life cycle of a VegaDB cluster on real Kubernetes. Run it with `make
+# test-kubernetes`. See common.sh for the environment variables.
 # shellcheck source=test/kubernetes/common.sh
 source "$(dirname "$0")/common.sh"
 
@@ -12,8 +13,8 @@ searches() { kubectl exec load -- tail -n 1 /scratch/progress; }
 searches_reach() { (($(searches) >= $1)); }
 has_members() { [[ $(client --json cluster nodes | grep -vc '"state":"removed"') == "$1" ]]; }
 revision() { helm get metadata vega | sed -n 's/^REVISION: //p'; }
-retries() { kubectl logs load | grep repeating || true; }
-plain_clients() { for pod in vega-{0..2}; do kubectl exec $pod -- vega-client INFO clients; done | grep -c 'without_tls:[1-9]' || true; }
+retries() { kubectl logs load | grep retrying || true; }
+plain_clients() { for pod in vega-{0..2}; do kubectl exec "$pod" -- vega-client INFO clients; done | grep -c 'without_tls:[1-9]' || true; }
 
 # settle N waits for a healthy cluster of N nodes.
 settle() {
@@ -28,17 +29,17 @@ load_advances() {
 	eventually searches_reach $((before + $1))
 }
 
-# refused REASON COMMAND… expects the shrink check to stop a command of Helm.
+# refused REASON COMMAND… expects the shrink check to reject a Helm command with REASON.
 refused() {
 	local before
 	before=$(pod_count)
-	! "${@:2}" || fail "${*:2} was not refused"
-	[[ $(kubectl logs job/vega-shrink-check) == *"$1"* ]] || fail "the refusal does not say: $1"
+	! "${@:2}" || fail "${*:2} was not rejected"
+	[[ $(kubectl logs job/vega-shrink-check) == *"$1"* ]] || fail "the shrink check's output does not contain: $1"
 	kubectl delete job vega-shrink-check
 	expect "$before" pod_count
 }
 
-# start_load INDEX [CA] starts load.sh with the Secret's current password, and with TLS if it gets a CA file.
+# start_load INDEX [CA] starts load.sh with the Secret's current password, using TLS if CA is given.
 start_load() {
 	kubectl create -f - <<END
 apiVersion: v1
@@ -67,10 +68,10 @@ END
 	eventually searches
 }
 
-# stop_load fails unless the load's history was correct.
+# stop_load stops load.sh and fails if any of its checks failed.
 stop_load() {
 	kubectl exec load -- touch /scratch/stop
-	kubectl logs --follow load | grep -v ' unknown$' # without the checker's progress
+	kubectl logs --follow load | grep -v ' unknown$' # omit the checker's progress lines
 	kubectl wait --for jsonpath='{.status.phase}'=Succeeded pod/load --timeout 1m
 	kubectl delete pod load
 }
@@ -79,13 +80,13 @@ step "install the last release with only the image"
 helm install vega "$old_chart" --set image.repository="${OLD_IMAGE:-$IMAGE}" --wait --timeout 10m
 settle 3
 first_secret=$(secret)
-[[ $(kubectl exec vega-0 -- redis-cli GET key 2>&1) == *NOAUTH* ]] || fail "a client needs no password"
+[[ $(kubectl exec vega-0 -- redis-cli GET key 2>&1) == *NOAUTH* ]] || fail "a client was accepted without a password"
 
 kubectl create configmap load --from-file test/kubernetes/load.sh
 start_load documents
 
 step "upgrade it in place"
-# With --reuse-values, the chart gets no defaults for its new values.
+# With --reuse-values, Helm does not apply the defaults for values that are new in this chart.
 helm upgrade vega $chart --reuse-values --set image.repository="$IMAGE" >/dev/null
 settle 3
 load_advances 2
@@ -109,7 +110,7 @@ upgrade --set 'extraArgs={--slowlog-max-len=77}'
 settle 3
 expect $'slowlog-max-len\n77' client CONFIG GET slowlog-max-len
 load_advances 2
-expect "" retries # every pod has stopped gracefully
+expect "" retries # every pod shut down gracefully, so no command was retried
 
 step "repair an upgrade that broke its first pod"
 upgrade --set 'extraArgs={--no-such-flag}'
@@ -131,7 +132,7 @@ if [[ -n ${MACHINE_OFF:-} ]]; then
 	upgrade --set image.repository=localhost/mistyped:1,allowOutageInRevision=$next --dry-run=server
 	upgrade --set backup.keep=13,allowOutageInRevision=$next
 	rejected "allowOutageInRevision=$((next + 1))" upgrade --set image.repository=localhost/mistyped:1
-	upgrade --set backup.keep=12 # restarts no pod
+	upgrade --set backup.keep=12 # does not restart any pods
 	load_advances 5
 	expect "$survivor" kubectl get pod vega-2 -o jsonpath='{.metadata.uid}'
 	$MACHINE_ON "$machine_off"
@@ -147,14 +148,14 @@ with_five=$(revision)
 settle 5
 for pod in vega-{0..4}; do
 	node=$(client --json cluster nodes | grep "\"name\":\"$pod\"")
-	[[ $node == *"\"zone\":\"$(machine_of "$pod")\""* ]] || fail "$pod does not know its machine: $node"
+	[[ $node == *"\"zone\":\"$(machine_of "$pod")\""* ]] || fail "$pod does not report its machine as its zone: $node"
 done
 report=$(client cluster status --check)
 echo "$report"
 [[ $report != *"the loss of zone"* ]] || fail "the cluster depends on one machine"
 
 if [[ -n ${MACHINE_OFF:-} ]]; then
-	# The machine with the most pods, except the one that runs the load.
+	# Pick the machine with the most pods, excluding the one that runs the load.
 	machine_off=$(for pod in vega-{0..4}; do machine_of "$pod" && echo; done |
 		grep -vxF "$(machine_of load)" | sort | uniq -c | sort -n | awk 'END { print $2 }')
 	step "switch $machine_off off"
@@ -168,7 +169,7 @@ fi
 step "shrink to three"
 refused "cluster remove vega-4" upgrade --set replicaCount=3
 refused "cluster remove vega-4" helm rollback vega "$with_three"
-helm rollback vega "$with_five" # cancels the refused rollback, which would block upgrades
+helm rollback vega "$with_five" # cancels the rejected rollback, which would block upgrades
 client cluster remove vega-4 --wait --within 5m
 client cluster drain vega-3 --wait --within 5m
 refused "cluster remove vega-3" upgrade --set replicaCount=3
@@ -187,7 +188,7 @@ rotated_secret=$(secret)
 kubectl exec vega-0 -- vega-server certs /tmp/certs "vega=vega,vega.$namespace.svc,*.vega-nodes.$namespace.svc" >/dev/null
 mkdir "$work/certs"
 for file in ca.crt vega/server.{crt,key}; do
-	kubectl exec vega-0 -- cat /tmp/certs/$file >"$work/certs/${file##*/}"
+	kubectl exec vega-0 -- cat "/tmp/certs/$file" >"$work/certs/${file##*/}"
 done
 kubectl create secret generic certs --from-file "$work/certs"
 upgrade --set tls.enabled=true,tls.existingSecret=certs,tls.optional=true,tls.peers=false
@@ -203,7 +204,8 @@ kubectl create job backup --from cronjob/vega-backup
 kubectl wait --for condition=Complete job/backup --timeout 5m
 backup=$(kubectl logs job/backup | sed -n 's|.* backed up to /backups/\([^ ]*\).*|\1|p')
 
-# A restore sets keys back, which the checker would rightly report.
+# Stop the load before restoring. A restore rolls keys back, which the checker would correctly
+# report as a violation.
 step "check the load's history"
 stop_load
 
@@ -224,7 +226,7 @@ client FLUSHALL
 client SET precious after
 run_job restore vega-restore BACKUP="$backup" FLAGS=--overwrite
 expect before client GET precious
-(($(client FT.SEARCH documents hello LIMIT 0 0) >= documents)) || fail "the restore lacks some of $documents documents"
+(($(client FT.SEARCH documents hello LIMIT 0 0) >= documents)) || fail "the restored data is missing some of the $documents documents"
 client cluster verify
 
 step "upgrade while the cluster is down"

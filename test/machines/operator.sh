@@ -1,4 +1,6 @@
-# What the operator types, on a machine that is no node: see run.sh. $1 is the network, such as 10.0.0.
+# Runs the commands that an operator would type, on a machine that is not a cluster node. See
+# run.sh. $1 is the network prefix, such as 10.0.0.
+# shellcheck shell=bash
 set -euxo pipefail
 net="$1"
 cd /root
@@ -20,10 +22,10 @@ export VEGA_ADDR="$net.1:8342,$net.2:8342,$net.3:8342" VEGA_TLS_CA=certs/ca.crt 
 until vega-client cluster status --wait --within 1m; do sleep 1; done
 vega-client set greeting hello
 
-# A reload cannot show new files to the service, so it must not seem to.
+# A reload cannot pick up new credential files, so it must fail instead of appearing to succeed.
 if ssh db1 systemctl reload vega-server; then exit 1; fi
 
-# A backup every night.
+# Set up nightly backups.
 printf 'VEGA_ADDR=%s\nVEGA_TLS_CA=/etc/vegadb/ca.crt\nVEGA_USER=ops\n' "$VEGA_ADDR" > /etc/default/vega-backup
 install -m 644 certs/ca.crt /etc/vegadb/ca.crt
 install -m 600 ops.password /etc/vegadb/backup.password
@@ -31,7 +33,7 @@ systemctl enable --now vega-backup.timer
 systemctl restart vega-backup
 vega-client backup verify /var/backups/vegadb/*Z
 
-# Upgrade without a pause: no acknowledged write is lost.
+# Perform a rolling upgrade under load, and check that no acknowledged write is lost.
 vega-client bench --records 1000 --duration 1m --rate 100 --callers 4 --verify > bench.log 2>&1 &
 for n in 1 2 3; do
 	vega-client cluster status --wait --within 1m
@@ -46,4 +48,4 @@ ssh db3 'systemctl kill --signal KILL vega-server; systemctl stop vega-server; s
 vega-client cluster status --wait --within 2m
 test "$(vega-client get greeting)" = hello
 set +x
-echo "all of it works under $(systemctl --version | head -1)"
+echo "all steps passed under $(systemctl --version | head -1)"

@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
-# Builds the deb package, installs it on four machines with a real systemd, and follows the operations guides there: a secured cluster, a backup, a
-# rolling upgrade under load, and the replacement of a dead node. The machines are containers of podman with Debian in them. It needs Debian
-# and root, and takes a few minutes; `make test-packaging` runs every command of the page, but without systemd.
+# Tests the operations guides under a real systemd. The script builds the deb package, installs it
+# on four machines, and then sets up a secured cluster, takes a backup, performs a rolling upgrade
+# under load, and replaces a dead node. The machines are podman containers running Debian.
+#
+# It requires Debian and root, and takes a few minutes. In contrast, `make test-packaging` runs
+# every command in the guides, but without systemd.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 network=vega-machines subnet=10.99.77
@@ -36,7 +39,8 @@ if ! podman image exists vega-machine; then
 fi
 podman network create --subnet "$subnet.0/24" --gateway "$subnet.254" "$network" >/dev/null
 
-# systemd needs mounts of its own for services, and credentials reach them only if / is shared.
+# systemd must be able to create mounts for its services, and credentials are visible to a service
+# only if / is a shared mount.
 start=(run --detach --systemd always --network "$network" --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt unmask=ALL
 	--ulimit "nofile=$(ulimit -Hn):$(ulimit -Hn)" --ulimit nproc=20000:20000)
 for i in 1 2 3; do start+=(--add-host "db$i:$subnet.$i" --add-host "db$i.example:$subnet.$i"); done

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Installs the libraries of the programs into the folder $1, and nothing anywhere else. Interpreters and Python's libraries come from conda-forge, Ruby's
-# libraries, PHP and the tools from Debian 13. Needs micromamba and apt-get.
+# Installs the test programs' dependencies into the directory $1, without modifying anything outside
+# it. The interpreters and Python libraries come from conda-forge. The Ruby libraries, PHP and the
+# command-line tools come from Debian 13. Requires micromamba and apt-get.
 set -eu
 cd "$(dirname "$0")"
 mkdir -p "$1"
@@ -23,7 +24,8 @@ micromamba create -y -p "$dir/tools" -c conda-forge \
 	redis-py=7.4.0 \
 	rq=2.4.1 \
 	ruby=4.0 >"$dir/conda.log" || { cat "$dir/conda.log"; exit 1; }
-# Each of these needs another redis-py, so it gets an environment of its own.
+# Each of these libraries requires a different version of redis-py, so each is installed in its own
+# environment.
 for library in \
 	redis-om=0.3.5 \
 	redisvl=0.16.0; do
@@ -33,11 +35,13 @@ done
 # npm
 (cd "$dir/node" && PATH="$dir/tools/bin:$PATH" npm ci --ignore-scripts --no-audit --no-fund --loglevel error)
 
-# Debian, with an apt configuration of its own: the machine may run another release.
+# Debian packages. Use a separate apt configuration, because the machine may run a different
+# release.
 apt="$dir/apt"
 rm -rf "$apt"
 mkdir -p "$apt/lists/partial" "$apt/packages"
 touch "$apt/status"
+# shellcheck disable=SC2016 # apt-get expands $(REPO_URI), not the shell.
 mirror="$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -1)"
 echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >"$apt/sources.list"
 set -- -qq -o "Dir::State=$apt" -o "Dir::State::status=$apt/status" -o "Dir::Cache=$apt" -o "Dir::Etc::sourcelist=$apt/sources.list" -o Dir::Etc::sourceparts=/dev/null
@@ -57,7 +61,8 @@ apt-get "$@" update
 	ruby-tzinfo=2.0.6*)
 for package in "$apt"/packages/*.deb; do dpkg -x "$package" "$dir/debian"; done
 
-# Debian's executables, with all that they depend on. Each starts through Debian 13's own loader, because the machine's C library may be older.
+# Debian executables and all of their dependencies. They are run through Debian 13's dynamic loader,
+# because the machine's C library may be older.
 mkdir -p "$apt/archives/partial"
 apt-get "$@" -o APT::Sandbox::User=root -o Dir::Cache::archives="$apt/archives" install -y --download-only --no-install-recommends \
 	collectd-core=5.12.0* \
@@ -70,7 +75,7 @@ for package in "$apt"/archives/*.deb; do dpkg -x "$package" "$dir/debian"; done
 usr="$dir/debian/usr"
 libraries="$(echo "$usr"/lib/*-linux-gnu)"
 
-# wrap NAME EXECUTABLE [ARGUMENTS] makes the command NAME.
+# wrap NAME EXECUTABLE [ARGUMENTS] creates a wrapper script called NAME.
 wrap() {
 	cat >"$dir/tools/bin/$1" <<-END
 		#!/bin/sh

@@ -1,20 +1,24 @@
-# Runs a file of Valkey's own test suite against any server, one command of the file after the other, so that a failure
-# outside a test does not hide the tests behind it.
+# Runs one file from Valkey's test suite against any server. The file's Tcl commands are evaluated
+# one at a time, so that an error outside a test does not prevent the remaining tests from running.
 #
-#   cd SOURCE && tclsh driver.tcl HOST PORT FILE [PATTERN]     (FILE: type/hash; PATTERN: of names of tests)
+#   cd SOURCE && tclsh driver.tcl HOST PORT FILE [PATTERN]
 #
-# Output: one line for each test: "ok", "fail" or "skip", a tab, the name. The message of a failure follows in indented
-# lines. A "note" is an error outside a test.
+# FILE is a name such as type/hash, and PATTERN selects tests by name.
 #
-# The files about ACLs need a new server for each block. The driver then writes "start" and lines of a configuration
-# file, separated by tabs, and reads the port of that server from its input.
+# The driver prints one line per test, consisting of "ok", "fail" or "skip", a tab, and the test's
+# name. A failure is followed by its message on indented lines. An error outside a test is reported
+# as a "note".
+#
+# The ACL test files need a new server for each block. To request one, the driver prints "start"
+# followed by tab-separated configuration lines, and then reads the new server's port from standard
+# input.
 
 lassign $argv server_host server_port unit only
 set argv {}
 set argc 0
-set seconds 60 ;# the longest wait for a reply
+set seconds 60 ;# timeout for each reply
 
-# The suite's helpers are everything before its own main program.
+# Load the suite's helpers by evaluating test_helper.tcl up to the start of its main program.
 proc contents {path} {
     set file [open $path]
     set text [read $file]
@@ -46,7 +50,7 @@ proc report {what name {detail ""}} {
     flush stdout
 }
 
-# The suite reports each test to its main program.
+# The suite calls this procedure to report each test's result.
 proc send_data_packet {fd status data {elapsed 0}} {
     switch $status {
         ok { report ok $data }
@@ -54,7 +58,7 @@ proc send_data_packet {fd status data {elapsed 0}} {
         err {
             set lines [split $data \n]
             regsub { in [^ ]*$} [lindex $lines 0] {} name
-            # An assertion has one line. Any other error has its stack below.
+            # A failed assertion is a single line. Any other error is followed by a stack trace.
             set text [lindex $lines 1]
             if {[llength $lines] > 2} {
                 set text [lindex $lines 2]
@@ -67,7 +71,7 @@ proc send_data_packet {fd status data {elapsed 0}} {
     }
 }
 
-# A reply that never comes fails the test instead of stopping the run.
+# Time out reads, so that a missing reply fails the test instead of hanging the run.
 proc wait_readable {fd} {
     if {[chan pending input $fd] > 0 || ![fconfigure $fd -blocking]} return
     set ::arrived($fd) 0
@@ -84,7 +88,8 @@ foreach name {valkey_safe_read valkey_safe_gets} {
     proc ::valkey::$name {fd args} "wait_readable \$fd; original_$name \$fd {*}\$args"
 }
 
-# Settings that the server does not have are left alone. Other errors between tests are shown.
+# Ignore CONFIG SET errors for settings that the server does not support. Report other errors that
+# occur between tests as notes.
 rename r original_r
 proc r args {
     if {![catch {uplevel 1 [list original_r {*}$args]} result options]} { return $result }
@@ -93,7 +98,7 @@ proc r args {
     report note "[string range $args 0 80]: $result"
 }
 
-# A failed test may leave a transaction or unread replies behind: the next one gets a new connection.
+# A failed test may leave an open transaction or unread replies, so reconnect before the next test.
 rename test original_test
 proc test args {
     set ::failed 0
@@ -103,8 +108,8 @@ proc test args {
     if {$::failed} { catch { reconnect } }
 }
 
-# Many tests of hash fields also check a figure of Valkey's INFO that VegaDB does not keep. It is computed from the
-# keys instead, for both servers, so that the rest of these tests counts.
+# Many hash field tests also check a Valkey INFO statistic that VegaDB does not track. Compute it
+# from the keys instead, on both servers, so that the rest of each test still runs.
 proc count_hashes_with_expiring_fields {client} {
     set count 0
     foreach key [$client keys *] {
@@ -140,7 +145,8 @@ proc with_tags {tags code} {
 }
 proc tags {tags code} { uplevel 1 [list with_tags $tags [list run_commands $code]] }
 
-# The tests ask for a server of their own. They get the same one, without data and with the settings that it accepts.
+# The tests expect start_server to launch a new server. Except in the ACL files, reuse the existing
+# server instead, after flushing its data and applying the settings that it accepts.
 proc start_server {options {code undefined}} {
     set tags {}
     set overrides {}

@@ -1,5 +1,5 @@
-// Prints how many jobs per second eight BullMQ workers complete while four producers add them. The workers could run
-// more jobs than arrive, so they often wait in BZPOPMIN.
+// Prints how many jobs per second eight BullMQ workers complete while four producers add jobs. The
+// workers are faster than the producers, so they often block in BZPOPMIN.
 const [libraries, url, ms] = process.argv.slice(-3);
 const { Queue, Worker } = require(libraries + '/node/node_modules/bullmq');
 const { setTimeout: sleep } = require('node:timers/promises');

@@ -1,79 +1,90 @@
-# docs/kubernetes.md is the guide to this chart.
+# Default values for the VegaDB chart. See docs/kubernetes.md for a guide.
 
-# Shared with a parent chart and its other subcharts. Only here are unknown values accepted.
+# Values shared with a parent chart and its other subcharts. This is the only section in which the
+# chart accepts unknown keys.
 global:
-  # Replaces image.registry, and a registry at the start of image.repository.
+  # Overrides image.registry, as well as any registry at the start of image.repository.
   imageRegistry: ""
-  # Added to imagePullSecrets.
+  # Pull secrets to use in addition to imagePullSecrets.
   imagePullSecrets: []
 
 image:
   registry: ""
   # Required. No image is published, so build one and push it to your registry.
   repository: ""
-  # The default is the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
-# Names of Secrets.
+# Names of the Secrets that are used to pull the image.
 imagePullSecrets: []
 
-# Replaces the chart's name or alias in names and selectors. It cannot change later.
+# Overrides the chart's name or alias in object names and selectors. It cannot be changed after
+# installation.
 nameOverride: ""
-# The name of the Service and the StatefulSet. The default is RELEASE-vegadb, or RELEASE if that contains "vega".
-# For an alias, it is RELEASE-ALIAS.
+# Overrides the name of the Service and the StatefulSet. The default is RELEASE-vegadb, or just
+# RELEASE if the release name contains "vega". If the chart has an alias, the default is
+# RELEASE-ALIAS.
 fullnameOverride: ""
-# Replaces the labels that select the server pods. It cannot change later.
+# Overrides the labels that select the server pods. They cannot be changed after installation.
 selectorLabels: {}
-# An existing namespace for all objects. The default is the release's namespace.
+# An existing namespace in which to create all objects. Defaults to the release's namespace.
 namespaceOverride: ""
-# Labels for all objects and pods, except the data volumes.
+# Labels to add to all objects and pods, except the data volumes.
 commonLabels: {}
-# The DNS suffix of the Kubernetes cluster. The admin port accepts the names that end with it.
+# The Kubernetes cluster's DNS domain. The admin port accepts the pod and Service host names in this
+# domain.
 clusterDomain: cluster.local
 
-# The number of nodes: 1, or at least 3. Helm refuses a lower number until you have removed the extra nodes
-# from the cluster. The flag --no-hooks overrides that check.
+# The number of VegaDB nodes, which must be 1 or at least 3. Before you lower it, remove the extra
+# nodes from the cluster, or Helm will reject the upgrade. Pass --no-hooks to skip that check.
 replicaCount: 3
 
-# Helm rejects an upgrade that would restart a ready pod while another one is down. To override that check, set
-# this to the revision in the error message. Later upgrades are checked again, even with --reuse-values.
+# Helm rejects an upgrade that would restart a ready pod while another pod is down. To override that
+# check, set this value to the revision shown in the error message. The override applies only to
+# that revision, so later upgrades are checked again, even with --reuse-values.
 allowOutageInRevision: 0
 
 service:
   type: ClusterIP
-  # Clients of Redis Cluster must use this port plus 3.
+  # The client port. Redis Cluster clients must use this port plus 3.
   port: 6379
   annotations: {}
 
 auth:
-  # A Secret with a password and, unless the nodes use TLS among themselves, the key cluster-secret
-  # (openssl rand -hex 32). If this is empty, `helm install` generates one.
+  # An existing Secret that contains the password. Unless the nodes use TLS between themselves, it
+  # must also contain a cluster-secret key, which you can generate with `openssl rand -hex 32`. If
+  # this value is empty, `helm install` generates a Secret.
   existingSecret: ""
   passwordKey: password
-  # For several users: the key of an ACL file in existingSecret, and the administrator who has that password.
+  # To define multiple users, set usersKey to the key in existingSecret that contains an ACL file.
+  # Set user to the administrator whose password is stored under passwordKey.
   usersKey: ""
   user: default
 
 tls:
   enabled: false
-  # The certificate must be valid for NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc.
+  # An existing Secret that contains the certificates. The server certificate must be valid for
+  # NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc.
   existingSecret: ""
   serverPublicKey: server.crt
   serverKey: server.key
   caPublicKey: ca.crt
-  # Also use TLS between the nodes, with the keys peer.crt, peer.key and peers-ca.crt.
-  # Changing this on a running cluster requires a restart of all pods at once.
+  # Also use TLS between nodes. The Secret must then contain peer.crt, peer.key and peers-ca.crt. To
+  # change this value on a running cluster, you must restart all pods at the same time.
   peers: true
-  # Also serve clients without TLS on the same ports, so that they can switch one at a time.
+  # Also accept plaintext connections on the same ports, so that clients can migrate to TLS one at a
+  # time.
   optional: false
 
-# A port at which Sentinel clients find a node without a password. It serves no data.
+# Opens a port on which Sentinel clients can discover a node without a password. The port does not
+# serve data.
 sentinel:
   enabled: false
   port: 26379
   masterSet: mymaster
 
-# The data gets about 70 % of a memory limit of 1Gi or more, so 700 MiB here.
+# Resources for each server. With a memory limit of 1Gi or more, about 70% is available for data,
+# which is 700 MiB with this default.
 resources:
   requests: {cpu: 250m}
   limits: {memory: 1Gi}
@@ -81,13 +92,15 @@ resources:
 # Compresses values in memory. See docs/compression.md.
 compression:
   enabled: false
-  # A Secret with a file from `vega-client dictionary`. It turns compression on. After you change the Secret,
-  # `helm upgrade` restarts the pods. `helm template` cannot see that change, so give the new Secret a new name.
+  # A Secret that contains a dictionary created by `vega-client dictionary`. Setting it also enables
+  # compression. If you change the Secret, the next `helm upgrade` restarts the pods. `helm
+  # template` cannot detect that change, so if you use it, give the new Secret a different name.
   existingSecret: ""
   dictionaryKey: values.dict
 
-# Each node's volume for the log, snapshots and undo. Allow ten times the memory limit.
-# Kubernetes refuses later changes of these values: resize the claims themselves instead.
+# Each node's volume, which stores the log, snapshots and undo history. Allow ten times the memory
+# limit. Kubernetes does not allow these values to change after installation, so to grow a volume,
+# resize its PersistentVolumeClaim directly.
 dataStorage:
   requestedSize: 10Gi
   className: ""
@@ -96,74 +109,84 @@ backup:
   enabled: true
   schedule: "0 4 * * *"
   keep: 14
-  # s3://BUCKET/PREFIX. If this is empty, backups go to the claim NAME-backups, which is created if it is missing.
+  # The backup location, in the form s3://BUCKET/PREFIX. If it is empty, backups are written to the
+  # claim NAME-backups, which the chart creates if necessary.
   s3Url: ""
   # A Secret with variables such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL.
   existingSecret: ""
   storage:
     requestedSize: 20Gi
     className: ""
-  # For all of the chart's jobs except undo.
+  # Resources for all of the chart's jobs except the undo job.
   resources:
     requests: {cpu: 100m}
     limits: {memory: 256Mi}
 
 undo:
-  # For the job that runs a full undo. It must fit the data that it restores. The default is the servers' resources.
+  # Resources for the job that runs a full undo. The job needs enough memory for the data that it
+  # restores. Defaults to the servers' resources.
   resources: {}
 
-# `enabled: true` creates a NetworkPolicy for the server pods, and so do rules under `ingress` or `egress`.
-# It admits the pods of the same namespace to all ports except the peer port. Your `ingress` rules replace that default.
-# The servers, the chart's jobs and DNS always remain allowed. `labels` and `annotations` apply to the policy itself.
+# To create a NetworkPolicy for the server pods, set `enabled: true` or add rules under `ingress` or
+# `egress`. By default, the policy lets pods in the same namespace connect to every port except the
+# peer port. Any `ingress` rules replace that default. Traffic between servers, from the chart's
+# jobs and to DNS is always allowed. `labels` and `annotations` are applied to the policy itself.
 networkPolicy: {}
 
 metrics:
-  # For the Prometheus Operator. With tls.enabled, it turns on HTTPS at the admin port.
+  # Creates a ServiceMonitor for the Prometheus Operator. If tls.enabled is set, this also enables
+  # HTTPS on the admin port.
   serviceMonitor:
     enabled: false
     interval: 30s
     extraLabels: {}
-    # A Secret with the keys username and password, of a user with the right +info.
-    # The default is the Secret of `auth`, which then needs the key username too.
+    # A Secret whose username and password keys identify a user with the +info permission. Defaults
+    # to the `auth` Secret, which must then also contain a username key.
     existingSecret: ""
 
-# Lets a drain evict one pod at a time. A single node gets no budget.
+# Limits node drains to evicting one pod at a time. No budget is created if replicaCount is 1.
 podDisruptionBudget:
   enabled: true
 
-# Kubernetes spreads the pods over machines, and VegaDB spreads the copies of each key in the same way.
+# Kubernetes spreads the pods across machines, and VegaDB spreads each key's replicas across the
+# same failure domains.
 topologySpread:
-  # Or topology.kubernetes.io/zone. If Kubernetes does not copy that label to pods, VegaDB only knows the machines.
+  # To spread across zones, use topology.kubernetes.io/zone. If Kubernetes does not copy that label
+  # to the pods, VegaDB falls back to spreading replicas across machines.
   topologyKey: kubernetes.io/hostname
-  # With fewer usable machines or zones, a pod stays Pending rather than share one. Set 1 on a laptop.
+  # If fewer machines or zones are available, a pod stays Pending instead of sharing one with
+  # another pod. Set this to 1 on a laptop.
   minDomains: 3
   nodeTaintsPolicy: Honor
 
-# How long a pod must be ready before a rolling update replaces the next one. Cached DNS records expire meanwhile.
+# How long a pod must be ready before a rolling update replaces the next one. The delay gives cached
+# DNS records time to expire.
 minReadySeconds: 30
 
-# Flags of vega-server, such as --eviction=allkeys-lru. See docs/configuration.md.
+# Additional vega-server flags, such as --eviction=allkeys-lru. See docs/configuration.md.
 extraArgs: []
-# Variables of the servers, in the format of a container's env.
+# Additional environment variables for the servers, in the same format as a container's env.
 extraEnv: []
 
-# For the server pods.
+# These values apply only to the server pods.
 podLabels: {}
 podAnnotations: {}
 affinity: {}
 priorityClassName: ""
-# In the formats of a pod's spec. The volume names data, secrets, dictionary and scratch are taken.
+# These values use the same formats as a pod spec. The volume names data, secrets, dictionary and
+# scratch are reserved.
 extraContainers: []
 extraInitContainers: []
 extraVolumes: []
-# Mounts of the server's container.
+# Additional volume mounts for the server container.
 extraVolumeMounts: []
 
-# For the server pods and the jobs. The security contexts meet the Pod Security Standard "restricted".
+# These values apply to both the server pods and the jobs. The default security contexts satisfy the
+# "restricted" Pod Security Standard.
 nodeSelector: {}
 tolerations: []
 serviceAccount:
-  # An existing account, such as one with access to S3.
+  # An existing service account, such as one with access to S3.
   name: ""
 podSecurityContext:
   runAsNonRoot: true

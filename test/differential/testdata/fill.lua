@@ -1,9 +1,10 @@
--- Creates the keys with the numbers ARGV[1] to ARGV[2], of all types, in the forms in which servers store them: small and large, texts and
--- numbers, with and without expiry. Half of the keys are strings. Each thousandth collection is large.
+-- Creates the keys numbered ARGV[1] to ARGV[2]. They cover every type and the encodings that
+-- servers use for them: small and large values, text and numbers, with and without expiration. Half
+-- of the keys are strings, and one collection in a thousand is large.
 local expiring = redis.call('command', 'info', 'hpexpire')[1]
 local soon = 4000000000000
 
--- Half of the keys of each maker.
+-- half returns true for half of the keys that each generator creates.
 local function half(i) return math.floor(i / 10) % 2 == 0 end
 
 local function size(i, large)

@@ -1,5 +1,9 @@
-// Increments counters with ioredis until its standard input ends. When the old server refuses writes, it goes on at the new one.
-//   node writer.cjs OLD NEW PREFIX    OLD: {url, tls, cluster} as JSON; NEW: a URL
+// Increments counters with ioredis until its standard input ends. When the old server starts rejecting
+// writes, it switches to the new server.
+//
+//   node writer.cjs OLD NEW PREFIX
+//
+// OLD is a JSON object with the fields url, tls and cluster. NEW is a URL.
 const fs = require('node:fs')
 const Redis = require('ioredis')
 
@@ -25,7 +29,7 @@ async function write(loop) {
     written++
     if (moved && at === client && !arrived) {
       arrived = true
-      gap = Date.now() - last // the time that the switch took
+      gap = Date.now() - last // how long the switchover took
     }
     last = Date.now()
   }

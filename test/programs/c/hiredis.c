@@ -13,7 +13,7 @@ static void check(const char *step, int good) {
     }
 }
 
-// expect returns the reply if it has this type, and ends the program otherwise.
+// expect returns the reply if it has the given type, and exits otherwise.
 static redisReply *expect(const char *step, int type, redisReply *r) {
     if (!r || r->type != type) {
         printf("FAIL %s: %s\n", step, !r ? c->errstr : r->str ? r->str : "wrong type of reply");

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Compiles the program $1 in the current folder and runs it.
+# Compiles the program $1 in the current directory and runs it.
 set -eu
 tools="$(dirname "$0")/../tools"
 cc -Wall -o program "$1" -I"$tools/include" -L"$tools/lib" -Wl,-rpath,"$tools/lib" -lhiredis

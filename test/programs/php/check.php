@@ -1,5 +1,5 @@
 <?php
-// What every program needs: the server's address, and checks that end the program when they fail.
+// Shared helpers for the PHP programs: the server's address, and checks that exit on failure.
 
 define('HOST', getenv('REDIS_HOST'));
 define('PORT', (int) getenv('REDIS_PORT'));

@@ -1,6 +1,7 @@
 <?php
-// Sends transactions with keys of many slots through phpredis, until there is a file stop. It repeats
-// nothing. ioredis increments the same keys, so a transaction that is not atomic gets different sums.
+// Uses phpredis to send transactions whose keys span many slots, until a file named stop exists. It
+// never retries. An ioredis client increments the same keys concurrently, so a non-atomic
+// transaction would return counters that differ.
 require __DIR__ . '/check.php';
 
 $keys = str_split('abcdefgh');

@@ -1,4 +1,4 @@
-"""Celery purges a backlog while a worker runs. The argument is the number of tasks."""
+"""Purges a Celery backlog while a worker is running. The argument is the number of tasks."""
 import subprocess
 import sys
 import time
@@ -20,8 +20,8 @@ if sys.argv[1] == 'worker':
     app.worker_main(['worker', '--pool=solo', '--without-mingle', '--loglevel=WARNING'])
 tasks, redis = int(sys.argv[1]), Redis.from_url(URL)
 
-# Copies of one message with their own IDs are much faster than as many calls of delay.
-first = mail.delay('x' * 500)  # with its headers, the message has more than 1.5 kB
+# Copying one message and assigning new IDs is much faster than calling delay for every task.
+first = mail.delay('x' * 500)  # with its headers, the message is larger than 1.5 kB
 message = redis.lindex('celery', 0).decode()
 for start in range(0, tasks, 1000):
     redis.lpush('celery', *[message.replace(first.id, str(i)).replace('"delivery_tag": "', f'"delivery_tag": "{i}-')

@@ -1,4 +1,4 @@
-# celery: tasks at once, later and repeated; a chord; the worker answers a ping
+# celery: immediate, delayed and retried tasks; a chord; pinging the worker
 import subprocess
 import sys
 

@@ -1,4 +1,4 @@
-"""What every program needs: the server's address, and checks that end the program when they fail."""
+"""Shared helpers for the Python programs: the server's address, and checks that exit on failure."""
 
 import os
 import sys

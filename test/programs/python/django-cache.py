@@ -1,4 +1,4 @@
-# django: the cache with many values at once and a lock-free counter; sessions; database 1
+# django: the cache with multi-key operations and a lock-free counter; sessions; database 1
 import django
 from check import URL, done, equal
 from django.conf import settings

@@ -14,7 +14,7 @@ async def chat(name, layer):
     equal(f'{name}: channel', await layer.receive(a), {'type': 'one'})
     await layer.group_send('room', {'type': 'all'})
     equal(f'{name}: group', [await layer.receive(a), await layer.receive(b)], [{'type': 'all'}] * 2)
-    await layer.flush()  # with sorted sets: a script that declares no keys
+    await layer.flush()  # the sorted set layer runs a script that declares no keys
 
 
 async def main():

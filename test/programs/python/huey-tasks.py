@@ -1,4 +1,4 @@
-# huey: tasks at once, later and repeated, a lock
+# huey: immediate, delayed and retried tasks; a lock
 from check import HOST, PORT, done, equal
 from huey import RedisHuey
 

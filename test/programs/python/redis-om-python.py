@@ -1,5 +1,5 @@
-# redis-om: models on hashes and on JSON: migration, queries, sorting and pages
-# The models get their pk from here, because the library cannot make one with pydantic 2.13.
+# redis-om: hash and JSON models with migration, queries, sorting and pagination
+# Generate primary keys here, because the library cannot generate them with pydantic 2.13.
 import os
 
 from check import URL

@@ -1,4 +1,4 @@
-"""The bulk operations of RQ on a backlog, while a worker runs. The argument is the number of jobs."""
+"""Runs RQ's bulk operations on a backlog while a worker is running. The argument is the number of jobs."""
 import subprocess
 import sys
 import time
@@ -17,13 +17,14 @@ jobs, redis = int(sys.argv[1]), Redis.from_url(URL)
 queue = Queue(connection=redis)
 scheduled, failed = queue.scheduled_job_registry, queue.failed_job_registry
 
-# Copies of one job are much faster than as many calls of enqueue.
+# Copying one job is much faster than calling enqueue for every job.
 first = queue.enqueue('time.sleep', 0.1, meta={'text': 'x' * 1500})
 for start in range(0, jobs, 1000):
     ids = range(start, start + 1000)
     with redis.pipeline() as pipeline:
         pipeline.eval("for _, id in ipairs(ARGV) do redis.call('COPY', KEYS[1], 'rq:job:' .. id) end", 1, first.key, *ids)
-        # RQ promotes 1,000 jobs a second, and retries them one by one. So these states get only a few.
+        # RQ promotes only 1,000 jobs per second and retries jobs one at a time, so create only a
+        # few jobs in these states.
         pipeline.zadd(failed.key, {ids[0]: 'inf'})
         pipeline.zadd(scheduled.key, {i: 1 for i in ids[1:11]})
         pipeline.rpush(queue.key, *ids[11:])

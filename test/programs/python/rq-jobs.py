@@ -1,4 +1,4 @@
-# rq: jobs at once, later, after another job and repeated; a failed job
+# rq: immediate, delayed, dependent and retried jobs; a failed job
 import subprocess
 import time
 from datetime import timedelta

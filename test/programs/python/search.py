@@ -1,4 +1,4 @@
-"""What the programs for search share. They run all their checks, and count those that pass."""
+"""Shared helpers for the search programs, which run all of their checks and count how many pass."""
 
 import os
 import re
@@ -10,13 +10,13 @@ results = []
 
 
 def use_environment(library):
-    """Makes later imports use the environment that install.sh has created for this library alone."""
+    """Makes later imports use the environment that install.sh created for this library."""
     version = f'python{sys.version_info.major}.{sys.version_info.minor}'
     sys.path.insert(0, os.path.join(sys.prefix, '..', library, 'lib', version, 'site-packages'))
 
 
 def check(name, want, run):
-    """Compares what run returns, or "error: " and the text of its error, with a value or a regular expression."""
+    """Compares run's result with a value or regular expression. If run raises, the result is "error: " plus the message."""
     try:
         got = run()
     except Exception as e:

@@ -1,4 +1,5 @@
-# What every program needs: checks that end the program when they fail. The server's address is in REDIS_URL.
+# Shared helpers for the Ruby programs. A failed check exits the program. The server's address is in
+# REDIS_URL.
 
 $stdout.sync = true
 $last = 'start'

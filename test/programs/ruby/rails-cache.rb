@@ -1,4 +1,4 @@
-# ruby-activesupport: Rails' cache: many values, counters, patterns, database 1
+# ruby-activesupport: the Rails cache with multi-key operations, counters, patterns, database 1
 require_relative 'check'
 require 'active_support'
 require 'active_support/cache'

@@ -2,7 +2,7 @@
 require_relative 'check'
 require 'redis'
 
-r = Redis.new(timeout: 30) # after a timeout, the client sends the command again: INCR could count twice
+r = Redis.new(timeout: 30) # the client retries after a timeout, which could apply INCR twice
 equal 'set', r.set('a', 1, ex: 60), 'OK'
 equal 'pipeline', r.pipelined { |p| p.incr('a'); p.mget('a', 'b') }, [2, ['2', nil]]
 equal 'transaction', r.watch('a') { |c| c.multi { |m| m.incr('a'); m.set('b', 'x') } }, [3, 'OK']

@@ -1,4 +1,5 @@
-# The bulk operations of Sidekiq on a backlog, while workers run. The argument is the number of jobs.
+# Runs Sidekiq's bulk operations on a backlog while workers are running. The argument is the number
+# of jobs.
 require_relative 'check'
 require 'sidekiq'
 require 'sidekiq/api'
@@ -15,7 +16,7 @@ if Sidekiq.server?
   Sidekiq.configure_server { |config| config[:poll_interval_average] = 1 }
 else
   jobs = Integer(ARGV[0])
-  few = jobs / 200 # Sidekiq promotes and retries jobs one by one, so these states get only a few
+  few = jobs / 200 # Sidekiq promotes and retries jobs one at a time, so create only a few in these states
   args = ['x' * 1500]
   queue, scheduled, retries = Sidekiq::Queue.new, Sidekiq::ScheduledSet.new, Sidekiq::RetrySet.new
   Mail.perform_bulk([args] * (jobs / 2))

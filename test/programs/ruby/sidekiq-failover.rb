@@ -1,5 +1,5 @@
-# Enqueues jobs with sidekiq until there is a file stop, and writes each accepted one into the file accepted. With the role "work" it runs jobs, and writes
-# them into the file ran.
+# Enqueues Sidekiq jobs until a file named stop exists, and records each accepted job in the file
+# named accepted. In the "work" role, it runs jobs instead and records them in the file named ran.
 require 'sidekiq'
 
 def append(file, line) = File.write(file, "#{line}\n", mode: 'a')

@@ -1,4 +1,4 @@
-# ruby-sidekiq: jobs at once, later, in bulk and repeated; statistics
+# ruby-sidekiq: immediate, delayed, bulk and retried jobs; statistics
 require_relative 'check'
 require 'sidekiq'
 require 'sidekiq/api'

@@ -1,6 +1,9 @@
-# What every program needs: checks that end the program when they fail.
+# Shared helpers for the shell programs. A failed check exits the program.
+# shellcheck shell=sh
 
-# shows STEP PATTERN COMMAND… runs the command. Its output must match the pattern and have no error. Exit code 124 is that of timeout.
+# shows STEP PATTERN COMMAND… runs the command and checks that its output matches PATTERN and
+# contains no errors. Exit code 124 is accepted because it means that timeout(1) stopped the
+# command.
 shows() {
 	step=$1 pattern=$2
 	shift 2

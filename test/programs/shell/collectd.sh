@@ -1,4 +1,5 @@
-# collectd-core: the plugin finds all its fields of INFO, and a key's value
+# collectd-core: the plugin reads all the INFO fields that it needs, and a key's value
+# shellcheck shell=sh
 . "$(dirname "$0")/check.sh"
 usr="$(dirname "$0")/../debian/usr"
 cat >collectd.conf <<END
@@ -34,7 +35,7 @@ shows set '^OK' redis-cli -h "$REDIS_HOST" -p "$REDIS_PORT" set visits 7
 collectd -f -C collectd.conf &
 values=csv/host/redis-node
 until grep -qs ',7' $values/gauge-visits-*; do
-	kill -0 $! || { echo "FAIL: collectd has ended: $(tail -n 1 log)"; exit 1; }
+	kill -0 $! || { echo "FAIL: collectd exited: $(tail -n 1 log)"; exit 1; }
 	sleep 0.1
 done
 kill $!
@@ -43,7 +44,7 @@ for name in memory uptime current_connections-clients total_operations; do
 	shows $name '^[0-9.]+,[0-9]' cat $values/$name-2*
 done
 if grep 'not found' log; then
-	echo 'FAIL: INFO lacks a field'
+	echo 'FAIL: INFO is missing a field'
 	exit 1
 fi
 echo PASS

@@ -1,4 +1,7 @@
-# The modes that redis-cli and valkey-cli have in common. $cli is the command with the server's address.
+# Tests the modes that redis-cli and valkey-cli have in common. $cli is the command to run,
+# including the server's address.
+# shellcheck shell=sh
+# shellcheck disable=SC2086,SC2154 # The sourcing script sets $cli, which must be split into words.
 
 shows mset '^OK' $cli mset a 1 b 2 long 12345
 printf 'SET p%d 1\r\n' 1 2 3 4 >commands

@@ -1,27 +1,28 @@
 {{/*
-`helm upgrade --reuse-values` keeps the defaults of the installed chart, so the templates must also work
-without the values that were added after 0.3.0.
+`helm upgrade --reuse-values` uses the installed chart's defaults instead of the new chart's, so these
+templates must also work when values that were added after 0.3.0 are missing.
 */}}
 
-{{/* "vegadb", or the alias that a parent chart has given to this one. */}}
+{{/* The chart's name, which is "vegadb" unless it is overridden or a parent chart sets an alias. */}}
 {{- define "vegadb.chartName" -}}
 {{- .Values.nameOverride | default .Chart.Name | lower | replace "_" "-" -}}
 {{- end -}}
 
-{{/* The default name of a database that has no alias. Release 0.3.0 also used it for aliases. */}}
+{{/* The default object name when the chart has no alias. Release 0.3.0 used it even with an alias. */}}
 {{- define "vegadb.unaliasedName" -}}
 {{- $name := contains "vega" .Release.Name | ternary .Release.Name (print .Release.Name "-vegadb") -}}
 {{- $name | trunc 44 | trimSuffix "-" -}}
 {{- end -}}
 
-{{/* A CronJob's name may have 52 characters, and "-restore" takes 8 of them. */}}
+{{/* The base name for all objects. The default is limited to 44 characters, because a CronJob's name
+may have at most 52 and the "-restore" suffix adds 8. */}}
 {{- define "vegadb.name" -}}
 {{- $chart := include "vegadb.chartName" . -}}
 {{- $name := print .Release.Name "-" $chart -}}
 {{- if eq $chart "vegadb" -}}
   {{- $name = include "vegadb.unaliasedName" . -}}
 {{- else if gt (len $name) 44 -}}
-  {{- /* Truncation alone could give two aliases the same name. */ -}}
+  {{- /* Append a hash, because truncation alone could give two aliases the same name. */ -}}
   {{- $name = print (trunc 35 $name) "-" (sha256sum $name | trunc 8) -}}
 {{- end -}}
 {{- .Values.fullnameOverride | default $name | trimSuffix "-" -}}
@@ -31,19 +32,20 @@ without the values that were added after 0.3.0.
 {{- .Values.namespaceOverride | default .Release.Namespace -}}
 {{- end -}}
 
-{{/* The pods of jobs must not have these labels, or the Services would send clients to them. */}}
+{{/* The labels that select server pods. Job pods must not have them, or the Services would route
+clients to the jobs. */}}
 {{- define "vegadb.selector" -}}
 {{- $chart := include "vegadb.chartName" . -}}
 {{- $standard := dict "app.kubernetes.io/name" $chart "app.kubernetes.io/instance" .Release.Name -}}
 {{- .Values.selectorLabels | default $standard | toYaml -}}
 {{- end -}}
 
-{{/* The labels of every object. A common label cannot replace a label of the selector. */}}
+{{/* The labels for every object. Selector labels take precedence over commonLabels. */}}
 {{- define "vegadb.labels" -}}
 {{- merge (include "vegadb.selector" . | fromYaml) (.Values.commonLabels | default dict) | toYaml -}}
 {{- end -}}
 
-{{/* The labels of a job's pod. The network policy admits it by the label vegadb/client-of. */}}
+{{/* The labels for job pods. The network policy allows their traffic based on vegadb/client-of. */}}
 {{- define "vegadb.jobLabels" -}}
 {{- $labels := merge (dict "vegadb/client-of" (include "vegadb.name" .)) (.Values.commonLabels | default dict) -}}
 {{- range $key, $_ := include "vegadb.selector" . | fromYaml -}}
@@ -62,14 +64,17 @@ labels: {{- include "vegadb.labels" . | nindent 2 }}
 {{- end -}}
 
 {{/*
-Empty if the chart is only rendered, as by `helm template`. Every lookup is empty then, whereas a real
-list is an object even if it has no items. Helm itself needs the right to list Secrets.
+Returns "true" if Helm is connected to a cluster, and an empty string if it is only rendering the chart,
+as `helm template` does. Without a connection, every lookup returns an empty value, whereas a real list
+response is a non-empty object even if it has no items. The lookup lists Secrets because Helm itself
+already needs that permission.
 */}}
 {{- define "vegadb.connected" -}}
 {{- if lookup "v1" "Secret" .Release.Namespace "" }}true{{ end -}}
 {{- end -}}
 
-{{/* The addresses of the first three pods, so that adding pods restarts none. Arguments: the context and a port. */}}
+{{/* The seed addresses. Only the first three pods are listed, so that adding pods does not restart the
+existing ones. The arguments are the context and a port. */}}
 {{- define "vegadb.seeds" -}}
 {{- $name := include "vegadb.name" (first .) -}}
 {{- range $i := min 3 (first .).Values.replicaCount | int | until -}}
@@ -85,7 +90,7 @@ $(POD)
 {{- range list $name (print $name "-nodes") (print "$(POD)." $name "-nodes") -}}
 ,{{ . }},{{ . }}.$(NAMESPACE),{{ . }}.$(NAMESPACE).svc,{{ . }}.$(NAMESPACE).svc.{{ $domain }}
 {{- end -}}
-{{- /* The flag would hide this variable. */ -}}
+{{- /* The --admin-hosts flag overrides VEGA_ADMIN_HOSTS, so include the variable's value here. */ -}}
 {{- range .Values.extraEnv -}}
   {{- if eq .name "VEGA_ADMIN_HOSTS" }},{{ .value | default "$(VEGA_ADMIN_HOSTS)" }}{{ end -}}
 {{- end -}}
@@ -125,10 +130,10 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{/* The fields that all containers share. */}}
 {{- define "vegadb.container" -}}
 {{- $image := .Values.image -}}
-{{- $repository := required "name the image: --set image.repository=REGISTRY/vegadb,image.tag=TAG" $image.repository -}}
+{{- $repository := required "an image is required: --set image.repository=REGISTRY/vegadb,image.tag=TAG" $image.repository -}}
 {{- $registry := $image.registry -}}
 {{- with (.Values.global).imageRegistry -}}
-  {{- /* It also replaces a registry that is part of the repository. */ -}}
+  {{- /* The global registry also overrides a registry that is part of image.repository. */ -}}
   {{- $registry = . -}}
   {{- $repository = regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" $repository "" -}}
 {{- end -}}
@@ -144,7 +149,7 @@ securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 {name: {{ include "vegadb.secretName" . | quote }}, key: {{ quote .Values.auth.passwordKey }}}
 {{- end -}}
 
-{{/* The variables with which vega-client logs in. */}}
+{{/* The environment variables that vega-client uses to authenticate. */}}
 {{- define "vegadb.clientEnv" -}}
 - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
 - {name: VEGA_USER, value: {{ quote .Values.auth.user }}}
@@ -159,7 +164,8 @@ securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 {{- end }}
 {{- end -}}
 
-{{/* Maps the name of each Secret to the keys that a pod needs. Arguments: the context, and "server" or "client". */}}
+{{/* Maps the name of each Secret to the keys that a pod needs from it. The arguments are the context
+and either "server" or "client". */}}
 {{- define "vegadb.secretKeys" -}}
 {{- $auth := (first .).Values.auth -}}
 {{- $tls := (first .).Values.tls -}}
@@ -176,13 +182,14 @@ securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 {{- end -}}
 {{- $keys := dict (include "vegadb.secretName" (first .)) $authKeys -}}
 {{- if $tls.enabled -}}
-  {{- $name := required "tls.enabled needs tls.existingSecret" $tls.existingSecret | toString -}}
+  {{- $name := required "tls.enabled requires tls.existingSecret" $tls.existingSecret | toString -}}
   {{- $_ := concat (get $keys $name | default list) $tlsKeys | uniq | set $keys $name -}}
 {{- end -}}
 {{- toYaml $keys -}}
 {{- end -}}
 
-{{/* The volume with those keys. It takes the same arguments. A server with one Secret sees all of it, for extraArgs. */}}
+{{/* The volume that contains the keys listed by vegadb.secretKeys, which takes the same arguments. If a
+server uses only one Secret, all of its keys are mounted, so that extraArgs can refer to them. */}}
 {{- define "vegadb.secretsVolume" -}}
 {{- $secrets := include "vegadb.secretKeys" . | fromYaml -}}
 - name: secrets
@@ -204,8 +211,9 @@ securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 {{- end -}}
 
 {{/*
-The pod template of a job. It ends inside the container, so that the caller can add the command.
-Arguments: the context, the container's resources, and "backups" if the job needs access to them.
+The pod template for a job. The output ends inside the container definition, so that the caller can
+append the command. The arguments are the context, the container's resources and, if the job needs
+access to the backups, the string "backups".
 */}}
 {{- define "vegadb.jobPod" -}}
 {{- $resources := index . 1 -}}

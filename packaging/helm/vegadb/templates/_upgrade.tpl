@@ -1,6 +1,6 @@
 {{/*
-These checks fail an upgrade before it changes anything. They need `lookup`, so they do not protect a
-rollback or a tool that only renders the chart.
+These checks reject an unsafe upgrade before it changes anything. They rely on `lookup`, so they do not
+apply to rollbacks or to tools that only render the chart.
 */}}
 
 {{/* Rejects an upgrade that would separate the Services from the existing pods and their data. */}}
@@ -27,16 +27,19 @@ rollback or a tool that only renders the chart.
 {{- end -}}
 
 {{/*
-Rejects an upgrade that would stop a ready pod while another pod is down. With three copies of each key, two
-missing pods can cost a partition its majority, however large the cluster is.
+Rejects an upgrade that would stop a ready pod while another pod is down. Each partition has three
+replicas, so it can lose its majority when two pods are down, however large the cluster is.
 
-Kubernetes replaces outdated pods from the highest number to the lowest, and waits for each one to become
-ready, but ignores the pods with lower numbers. So an upgrade is safe if it reaches every pod that is down
-before it restarts a ready one. That includes the upgrade that repairs a failed rollout. If more than half of
-the pods are down, the upgrade is allowed, because it may be the only repair. Exactly half is not enough:
-two of four pods still hold a majority of some partitions.
+Kubernetes replaces outdated pods from the highest ordinal to the lowest. It waits for each replaced pod
+to become ready, but does not check the pods with lower ordinals. An upgrade is therefore safe if it
+reaches every pod that is down before it restarts a ready pod, as an upgrade that fixes a failed rollout
+does.
 
-Arguments: the context, and the checksum of the new pod template.
+If more than half of the pods are down, the upgrade is allowed, because it may be the only way to repair
+the cluster. Exactly half is not enough, because two pods out of four still form a majority for some
+partitions.
+
+The arguments are the context and the checksum of the new pod template.
 */}}
 {{- define "vegadb.checkRestart" -}}
 {{- $checksum := last . -}}
@@ -67,7 +70,7 @@ Arguments: the context, and the checksum of the new pod template.
   {{- $mostAreDown := gt (mul 2 (len $down)) $count -}}
   {{- if and $conflict (not $mostAreDown) -}}
     {{- $override := printf "To accept an outage, set allowOutageInRevision=%d" .Release.Revision -}}
-    {{- fail (printf "this upgrade would %s. That can stop the cluster, so repair them first. %s" $conflict $override) -}}
+    {{- fail (printf "this upgrade would %s. That could make the cluster unavailable, so repair those pods first. %s" $conflict $override) -}}
   {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -2,7 +2,7 @@
 {{- $name := include "vegadb.name" . -}}
 {{- $place := .Values.backup.s3Url | default "/backups" | trimSuffix "/" -}}
 # An old backup is removed only after the new one is complete.
-# To alert on its age, use kube_cronjob_status_last_successful_time of kube-state-metrics.
+# To alert on backup age, use kube_cronjob_status_last_successful_time from kube-state-metrics.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -18,7 +18,8 @@ spec:
               command: [vega-client]
               args: [backup, {{ quote $place }}, --keep={{ .Values.backup.keep }}]
 ---
-# Only a template for `kubectl create job --from`. It is suspended, its date never comes, and it names no backup.
+# This CronJob is only a template for `kubectl create job --from`. To prevent an accidental restore,
+# it is suspended, is scheduled for February 31, and does not specify a backup.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -29,13 +30,13 @@ spec:
   suspend: true
   jobTemplate:
     spec:
-      backoffLimit: 0 # a later attempt could overwrite newer writes
+      backoffLimit: 0 # a retry could overwrite newer writes
       template: {{- include "vegadb.jobPod" (list . .Values.backup.resources "backups") | nindent 8 }}
               command: [bash, -c]
               args:
                 - |
                   if [[ -z $BACKUP ]]; then
-                    echo "Nothing was restored. Set the variable BACKUP to the name of a backup in {{ $place }}."
+                    echo "Nothing was restored. Set the BACKUP variable to the name of a backup in {{ $place }}."
                     {{- if not .Values.backup.s3Url }}
                     ls /backups
                     {{- end }}
@@ -53,7 +54,8 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     {{- if include "vegadb.connected" . }}
-    # Most storage classes bind the claim only at the first backup. As a hook, it does not hold up `helm --wait`.
+    # Most storage classes do not bind the claim until the first backup runs. Creating it as a hook
+    # keeps it from blocking `helm --wait`.
     helm.sh/hook: pre-install,pre-upgrade
     {{- end }}
 spec: {{- include "vegadb.claimSpec" .Values.backup.storage | nindent 2 }}

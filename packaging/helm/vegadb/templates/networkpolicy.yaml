@@ -1,5 +1,5 @@
 {{- $policy := .Values.networkPolicy | default dict -}}
-{{- /* As in Valkey's chart, rules turn the policy on. */ -}}
+{{- /* As in the Valkey chart, specifying any rules enables the policy. */ -}}
 {{- if dig "enabled" (or $policy.ingress $policy.egress) $policy -}}
 {{- $selector := include "vegadb.selector" . | fromYaml | toJson -}}
 apiVersion: networking.k8s.io/v1
@@ -15,7 +15,7 @@ spec:
   podSelector: {matchLabels: {{ $selector }}}
   policyTypes: [Ingress{{ if $policy.egress }}, Egress{{ end }}]
   ingress:
-    # Only the servers reach the peer port.
+    # Only the servers can reach the peer port.
     - from: [{podSelector: {matchLabels: {{ $selector }}}}]
     - from: [{podSelector: {matchLabels: {vegadb/client-of: {{ include "vegadb.name" . | quote }}}}}]
       ports: [{port: clients}]

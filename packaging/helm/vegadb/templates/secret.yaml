@@ -2,13 +2,14 @@
 {{- $namespace := include "vegadb.namespace" . -}}
 {{- $name := include "vegadb.secretName" . -}}
 {{- if and $auth.usersKey (not $auth.existingSecret) -}}
-  {{- fail "auth.usersKey needs auth.existingSecret" -}}
+  {{- fail "auth.usersKey requires auth.existingSecret" -}}
 {{- end -}}
 {{- if and (ne $auth.user "default") (not $auth.usersKey) -}}
-  {{- fail "auth.user needs auth.usersKey: without an ACL file, the only user is default" -}}
+  {{- fail "auth.user requires auth.usersKey: without an ACL file, the only user is default" -}}
 {{- end -}}
 
-{{- /* A missing key would only show as a pod that never starts. A whole Secret may still be created later. */ -}}
+{{- /* Report a missing key now, because its only other symptom is a pod that never starts. A missing
+Secret is not an error, because it may be created later. */ -}}
 {{- range $secret, $keys := include "vegadb.secretKeys" (list . "server") | fromYaml -}}
   {{- $data := (lookup "v1" "Secret" $namespace $secret).data -}}
   {{- range $keys -}}
@@ -20,12 +21,13 @@
 
 {{- if not (or $auth.existingSecret (lookup "v1" "Secret" $namespace $name)) -}}
 {{- if not (include "vegadb.connected" .) -}}
-  {{- fail "set auth.existingSecret, or use --dry-run=server: without access to the cluster, each rendering would generate another password" -}}
+  {{- fail "set auth.existingSecret, or use --dry-run=server: without access to the cluster, every render would generate a different password" -}}
 {{- end -}}
 {{- if lookup "apps/v1" "StatefulSet" $namespace (include "vegadb.name" .) -}}
   {{- fail (printf "the Secret %s is missing, and an upgrade never changes the password: restore it, or set auth.existingSecret" $name) -}}
 {{- end -}}
-# A hook is not part of the release, so no upgrade, rollback or uninstall touches this Secret.
+# The Secret is created as a hook. Hooks are not part of the release, so upgrades, rollbacks and
+# uninstalls leave it unchanged.
 apiVersion: v1
 kind: Secret
 metadata:

@@ -19,7 +19,7 @@ spec:
   endpoints:
     - port: admin
       interval: {{ $monitor.interval }}
-      relabelings: [{action: replace, targetLabel: job, replacement: vegadb}] # VegaDB's alerts expect this job
+      relabelings: [{action: replace, targetLabel: job, replacement: vegadb}] # VegaDB's alerts expect this job label
       basicAuth:
         username: {name: {{ quote $secret }}, key: username}
         {{- if $monitor.existingSecret }}

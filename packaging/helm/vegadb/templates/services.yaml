@@ -5,7 +5,7 @@
 - {name: sentinel, port: {{ .Values.sentinel.port }}}
 {{- end }}
 {{- end -}}
-# For applications. Every ready pod serves all keys.
+# The Service that applications connect to. Any ready pod can serve any key.
 apiVersion: v1
 kind: Service
 metadata:
@@ -21,7 +21,8 @@ spec:
   selector: {{- include "vegadb.selector" . | nindent 4 }}
   ports: {{- include "vegadb.clientPorts" . | nindent 4 }}
 ---
-# A DNS name for each pod. A node needs the names of the others before it is ready.
+# A headless Service that gives each pod a DNS name. It includes pods that are not ready, because a
+# node must resolve its peers before it can become ready.
 apiVersion: v1
 kind: Service
 metadata:

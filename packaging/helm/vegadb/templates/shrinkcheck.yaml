@@ -1,9 +1,9 @@
 {{- /*
 These jobs stop Helm from deleting pods that are still members of the cluster.
 
-An upgrade gets the job only if it lowers the count, so other upgrades need no working cluster.
-A rollback runs the hooks that were rendered with its target, when the later count was unknown.
-So it always gets the job, and continues if no node answers.
+An upgrade runs the job only if it lowers replicaCount, so other upgrades do not require a working cluster.
+A rollback uses the hooks that were rendered for the target revision, at a time when the later replicaCount
+was not known. Rollbacks therefore always run the job, which lets them proceed if no node responds.
 */ -}}
 {{- $name := include "vegadb.name" . -}}
 {{- $count := int .Values.replicaCount -}}

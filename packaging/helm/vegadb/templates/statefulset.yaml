@@ -1,4 +1,5 @@
-{{/* An upgrade from an older chart with --reuse-values lacks the default. */}}
+{{/* The default is repeated here because it is missing after an upgrade from an older chart with
+--reuse-values. */}}
 {{- define "vegadb.dictionaryKey" -}}
 {{- .Values.compression.dictionaryKey | default "values.dict" -}}
 {{- end -}}
@@ -19,7 +20,7 @@ affinity: {{- toYaml . | nindent 2 }}
 {{- with .Values.priorityClassName }}
 priorityClassName: {{ quote . }}
 {{- end }}
-terminationGracePeriodSeconds: 30 # the node transfers its leaderships and flushes its log
+terminationGracePeriodSeconds: 30 # time to transfer leadership and flush the log
 topologySpreadConstraints:
   - maxSkew: 1
     whenUnsatisfiable: DoNotSchedule
@@ -33,7 +34,7 @@ containers:
   - name: vega-server
     {{- include "vegadb.container" . | nindent 4 }}
     {{- if $byZone }}
-    # A pod without the label of its zone falls back to its machine.
+    # If the pod has no zone label, use the name of its machine as the zone.
     command: [bash, -c, 'VEGA_ZONE=${ZONE:-$VEGA_ZONE} exec vega-server "$@"', vega-server]
     {{- else }}
     command: [vega-server]
@@ -116,7 +117,8 @@ containers:
       httpGet: {path: /readyz, port: admin, scheme: {{ $scheme }}}
       periodSeconds: 2
       timeoutSeconds: 2
-    # New connections keep arriving until every machine has taken the pod out of the Service.
+    # Delay the shutdown, because new connections keep arriving until every machine has removed the
+    # pod from the Service.
     lifecycle: {preStop: {exec: {command: [sleep, "3"]}}}
     resources: {{- toYaml .Values.resources | nindent 6 }}
     volumeMounts:
@@ -135,7 +137,8 @@ containers:
 volumes: {{- include "vegadb.secretsVolume" (list . "server") | nindent 2 }}
   - {name: scratch, emptyDir: {}}
   {{- with $compression.existingSecret }}
-  # Without the Secret, the pod still starts, and uses the copy on its data volume.
+  # If the Secret is missing, the pod still starts and uses the copy of the dictionary on its data
+  # volume.
   - {name: dictionary, secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true}}
   {{- end }}
   {{- with .Values.extraVolumes }}
@@ -155,7 +158,7 @@ volumes: {{- include "vegadb.secretsVolume" (list . "server") | nindent 2 }}
   {{- end -}}
 {{- end -}}
 {{- if include "vegadb.connected" . -}}
-  {{- /* The checksum tells the next upgrade which pods it would restart. */ -}}
+  {{- /* The next upgrade compares checksums to determine which pods it would restart. */ -}}
   {{- $checksum := list $labels $annotations (fromYaml $pod) | toJson | sha256sum -}}
   {{- $_ := set $annotations "vegadb/checksum" $checksum -}}
   {{- include "vegadb.checkIdentity" . -}}
@@ -167,13 +170,13 @@ metadata:
   name: {{ $name }}
   {{- include "vegadb.metadata" . | nindent 2 }}
   {{- if include "vegadb.connected" . }}
-  # The shrink check needs this number if someone has scaled the pods down by hand.
+  # The shrink check uses this count in case the StatefulSet has been scaled down manually.
   annotations: {vegadb/replica-count: {{ quote .Values.replicaCount }}}
   {{- end }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicaCount }}
-  podManagementPolicy: Parallel # no node is ready without a majority
+  podManagementPolicy: Parallel # a node cannot become ready until a majority is running
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "vegadb.selector" . | nindent 6 }}

@@ -1,5 +1,7 @@
-# Only a template for `kubectl create job --from`. It is suspended, its date never comes, and it names no moment.
-# A full undo needs memory for the data that it restores, which a server's pod cannot spare.
+# This CronJob is only a template for `kubectl create job --from`. To prevent an accidental undo,
+# it is suspended, is scheduled for February 31, and does not specify a point in time.
+# A full undo runs as a separate job because it needs memory for all the data that it restores,
+# which a server pod cannot spare.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -10,14 +12,14 @@ spec:
   suspend: true
   jobTemplate:
     spec:
-      backoffLimit: 0 # a later attempt could overwrite newer writes
+      backoffLimit: 0 # a retry could overwrite newer writes
       {{- $resources := (.Values.undo).resources | default .Values.resources }}
       template: {{- include "vegadb.jobPod" (list . $resources) | nindent 8 }}
               command: [bash, -c]
               args:
                 - |
                   if [[ -z $FLAGS ]]; then
-                    echo "Nothing was undone. Set the variable FLAGS to the flags of vega-client undo, such as --before=ID."
+                    echo "Nothing was undone. Set the FLAGS variable to the flags for vega-client undo, such as --before=ID."
                     vega-client history
                     exit 1
                   fi
