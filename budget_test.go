@@ -13,7 +13,7 @@ import (
 
 func TestMemoryBudget_LimitsAnEmbeddedNodeAndLeavesTheRuntimeAlone(t *testing.T) {
 	if got := vegadbtest.Start(t).Facts().Memory.LimitBytes; got != 0 {
-		t.Errorf("a node without a budget has a memory limit of %d bytes, want none", got)
+		t.Errorf("memory limit of a node without a budget = %d bytes, want 0 (no limit)", got)
 	}
 
 	before := debug.SetMemoryLimit(-1)
@@ -27,9 +27,9 @@ func TestMemoryBudget_LimitsAnEmbeddedNodeAndLeavesTheRuntimeAlone(t *testing.T)
 		_, err = db.Put(t.Context(), fmt.Sprint(i), make([]byte, 64<<10))
 	}
 	if !errors.Is(err, client.ErrMemoryLimit) {
-		t.Errorf("writing as much as the whole budget ended with %v, want ErrMemoryLimit", err)
+		t.Errorf("Put() after writing up to the whole budget = %v, want ErrMemoryLimit", err)
 	}
 	if after := debug.SetMemoryLimit(-1); after != before {
-		t.Errorf("the node has changed Go's memory limit from %d to %d", before, after)
+		t.Errorf("Go runtime memory limit = %d, want it unchanged at %d", after, before)
 	}
 }

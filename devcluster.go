@@ -260,7 +260,7 @@ func (c *DevCluster) converged(ctx context.Context) error {
 		for _, addr := range c.Addrs() {
 			addr = cmp.Or(c.cfg.Node.AdvertiseAddr, addr)
 			if !slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.Addr == addr }) {
-				return fmt.Errorf("the node at %s does not know the one at %s", node.Addr(), addr)
+				return fmt.Errorf("the node at %s has not yet discovered the node at %s", node.Addr(), addr)
 			}
 		}
 		if health := status.Judge(st); health.Verdict == status.Unavailable {

@@ -44,7 +44,8 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 		return c.doNatively(ctx, name, words, places, opts)
 	}
 	if instead, ok := connectionCommands[name]; ok {
-		return nil, invalidArgument(command, "", "the client's connections are shared: use "+instead)
+		return nil, invalidArgument(command, "", "not supported because the client's connections "+
+			"are shared: use "+instead)
 	}
 	if len(opts) > 0 {
 		return nil, invalidArgument(command, "", opts[0].misplaced())
@@ -101,7 +102,8 @@ func commandWords(command string, args []any) (words []string, opts []Option, er
 		word, ok := wordOf(arg)
 		if !ok {
 			return nil, nil, invalidArgument(command, "",
-				fmt.Sprintf("argument %d is a %T: pass a string, a []byte, a number or a bool", i+1, arg))
+				fmt.Sprintf("argument %d has unsupported type %T: pass a string, a []byte, a "+
+					"number or a bool", i+1, arg))
 		}
 		words = append(words, word)
 	}

@@ -25,7 +25,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-var update = flag.Bool("update", false, "write knowncommands.go anew")
+var update = flag.Bool("update", false, "regenerate knowncommands.go")
 
 // The client's table of commands, knowncommands.go, is generated from the server's command table.
 // This test checks that the file is up to date, and regenerates it when run with -update.
@@ -61,7 +61,8 @@ func TestKnownCommands_AreThoseOfTheServer(t *testing.T) {
 		must(t, os.WriteFile("knowncommands.go", want, 0o644))
 	}
 	if got, err := os.ReadFile("knowncommands.go"); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("the commands have changed (%v): go test ./client -run KnownCommands -update", err)
+		t.Errorf("knowncommands.go is out of date (read error: %v): run go test ./client -run "+
+			"KnownCommands -update", err)
 	}
 }
 
@@ -76,7 +77,7 @@ func openDatabase(t *testing.T, address string, database int) *Client {
 func wantReply(t *testing.T, c *Client, want any, command string, args ...any) {
 	t.Helper()
 	if got, err := c.Do(t.Context(), command, args...); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("%s %v: %#v, %v; want %#v", command, args, got, err, want)
+		t.Errorf("Do(%s, %v) = %#v, %v, want %#v", command, args, got, err, want)
 	}
 }
 
@@ -112,7 +113,7 @@ func executesCommands(t *testing.T, address string, database int) {
 	wantReply(t, c, int64(1), "MOVE", "b", 9+database)
 	wantReply(t, c, int64(4), "DBSIZE")
 	if info, err := c.Do(t.Context(), "INFO", "server"); err != nil || !strings.HasPrefix(info.(string), "# Server") {
-		t.Errorf("INFO: %q, %v", info, err)
+		t.Errorf("Do(INFO server) = %q, %v, want the Server section", info, err)
 	}
 	for _, refused := range []struct {
 		want    error
@@ -128,7 +129,7 @@ func executesCommands(t *testing.T, address string, database int) {
 		{ErrInvalidArgument, "DBSIZE", []any{WithConsistency(Lease)}},
 	} {
 		if _, err := c.Do(t.Context(), refused.command, refused.args...); !errors.Is(err, refused.want) {
-			t.Errorf("%s: %v, want %v", refused.command, err, refused.want)
+			t.Errorf("Do(%s) returned error %v, want %v", refused.command, err, refused.want)
 		}
 	}
 }
@@ -171,7 +172,7 @@ func TestDatabase_AppliesToTheOtherKeysOfACollection(t *testing.T) {
 	wantReply(t, zero, int64(1), "SADD", "b", "of database 0")
 	wantReply(t, c, int64(1), "SADD", "b", "of database 3")
 	if union, err := c.Set("a").Union(ctx, "b"); err != nil || !slices.Equal(union, []string{"of database 3"}) {
-		t.Errorf("Union: %q, %v", union, err)
+		t.Errorf("Union() = %q, %v, want only the member from database 3", union, err)
 	}
 	wantReply(t, c, int64(1), "RPUSH", "jobs", "job")
 	_, err := c.List("jobs").PopLeftTo(ctx, "running")
@@ -224,7 +225,7 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 	for _, list := range [][]any{keys.([]any), scanned} {
 		slices.SortFunc(list, func(a, b any) int { return strings.Compare(a.(string), b.(string)) })
 		if got := fmt.Sprint(list); got != "[batch hash list n put txn]" {
-			t.Errorf("keys: %s", got)
+			t.Errorf("keys from KEYS or Scan = %s, want [batch hash list n put txn]", got)
 		}
 	}
 	got, err := c.GetBatch(ctx, []string{"txn", "n", "batch"})
@@ -242,10 +243,10 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 	}
 	_, err = c.Get(ctx, "unwatched")
 	if failed, _ := errors.AsType[*Error](err); !errors.Is(err, ErrNotFound) || failed.Key != "unwatched" {
-		t.Errorf("a key of database 0: %v", err)
+		t.Errorf("Get() of a key in database 0 returned %v, want ErrNotFound for the key unwatched", err)
 	}
 	if n, err := c.Count(ctx); err != nil || n != 6 {
-		t.Errorf("Count: %d, %v", n, err)
+		t.Errorf("Count() = %d, %v, want 6", n, err)
 	}
 	must(t, c.Flush(ctx))
 	wantReply(t, c, int64(0), "DBSIZE")
@@ -266,11 +267,11 @@ func TestSubscribe_ReceivesMessagesAndReportsGaps(t *testing.T) {
 		t.Helper()
 		for got, err := range s.Messages(ctx) {
 			if err != nil || !reflect.DeepEqual(got, want) {
-				t.Fatalf("%+v, %v; want %+v", got, err, want)
+				t.Fatalf("Messages() yielded %+v, %v, want %+v", got, err, want)
 			}
 			return
 		}
-		t.Fatal("the loop has ended")
+		t.Fatalf("Messages() stopped without yielding anything, want %+v", want)
 	}
 	wantReply(t, c, int64(2), "PUBLISH", "b", "one")
 	expect(channels, Publication{Channel: "b", Payload: []byte("one")})
@@ -289,7 +290,7 @@ func TestSubscribe_ReceivesMessagesAndReportsGaps(t *testing.T) {
 	wantErr(t, err, ErrCanceled)
 	go channels.Close()
 	for message, err := range channels.Messages(ctx) {
-		t.Errorf("after Close: %+v, %v", message, err)
+		t.Errorf("Messages() yielded %+v, %v after Close, want nothing", message, err)
 	}
 	_, err = c.Subscribe(ctx)
 	wantErr(t, err, ErrInvalidArgument)

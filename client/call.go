@@ -235,7 +235,7 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 		switch o.kind {
 		case optTTL, optExpireAt:
 			if o.n == 0 {
-				return cl.invalidArgument("WithTTL needs a positive duration")
+				return cl.invalidArgument("the TTL must be positive")
 			}
 			cl.expiry = o.n
 		case optIfVersion:

@@ -64,7 +64,7 @@ func TestTimeout_OfAReadIsATimeout(t *testing.T) {
 			t.Error(err)
 		}
 		if took := time.Since(began); took < 3*time.Second || took > 3300*time.Millisecond {
-			t.Errorf("gave up after %v", took)
+			t.Errorf("Get() timed out after %v, want 3s to 3.3s", took)
 		}
 	}, func(o *Options) { o.Timeout = 3 * time.Second })
 }
@@ -102,7 +102,7 @@ func TestContext_ThatHasEndedSendsNothing(t *testing.T) {
 			t.Error(err)
 		}
 		if n := s.requests.Load(); n != 0 {
-			t.Errorf("%d requests were sent", n)
+			t.Errorf("the server received %d requests, want 0", n)
 		}
 	})
 }
@@ -141,11 +141,11 @@ func TestCancel_EndsACallWhoseReplyIsOutstanding(t *testing.T) {
 			answer()
 			value, err := c.Get(context.Background(), "other")
 			if err != nil || string(value) != "mine" {
-				t.Errorf("got %q %v", value, err)
+				t.Errorf("Get(other) after the late reply = %q, %v, want mine", value, err)
 			}
 		}
 		if n := s.accepted.Load(); n != 1 {
-			t.Errorf("%d connections", n)
+			t.Errorf("the server accepted %d connections, want 1", n)
 		}
 	})
 }
@@ -213,7 +213,7 @@ func TestCancel_EndsACallThatWaitsForTheWindow(t *testing.T) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if _, ok := s.entries["second"]; !ok || len(s.entries) != 1 {
-			t.Errorf("the server has the entries %v, want only the key second", s.entries)
+			t.Errorf("the server's entries are %v, want only the key second", s.entries)
 		}
 	}, func(o *Options) { o.MaxInFlight = 2 })
 }
@@ -239,7 +239,7 @@ func TestWindow_WaitingForTheWindowTimesOut(t *testing.T) {
 		}
 		wg.Wait()
 		if kinds["sent"] != 1 || kinds["waited"] != 2 {
-			t.Errorf("the outcomes of the calls are %v, want 1 sent and 2 waited", kinds)
+			t.Errorf("call outcomes = %v, want 1 sent and 2 waited", kinds)
 		}
 	}, func(o *Options) { o.MaxInFlight = 1 })
 }
@@ -257,7 +257,7 @@ func TestWindow_BytesInFlightAreBounded(t *testing.T) {
 		}
 		synctest.Wait()
 		if n := s.requests.Load(); n != 2 {
-			t.Errorf("%d requests of 900 bytes are out, the bound is 2000", n)
+			t.Errorf("%d requests of 900 bytes are in flight, want 2 with a limit of 2000 bytes", n)
 		}
 		s.behave()
 		answer()
@@ -326,7 +326,7 @@ func TestBusy_UntilTheDeadlineIsErrBusy(t *testing.T) {
 				t.Errorf("the error is %+v, want RetryAfter 300 ms and DeadlineExceeded", e)
 			}
 			if took := time.Since(began); took < 1500*time.Millisecond || took > 2200*time.Millisecond {
-				t.Errorf("gave up after %v", took)
+				t.Errorf("Put() gave up after %v, want about 2s", took)
 			}
 		}
 	}, func(o *Options) { o.Timeout = 2 * time.Second })
@@ -346,7 +346,7 @@ func TestRetry_VerdictsAreNotRetried(t *testing.T) {
 				t.Errorf("the error is %v, want an *Error with status %v and the server's message", err, status)
 			}
 			if n := s.requests.Load(); n != 1 {
-				t.Errorf("%v: %d requests", status, n)
+				t.Errorf("after status %v, the server received %d requests, want 1", status, n)
 			}
 		}
 	})
@@ -369,11 +369,11 @@ func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 		s.on(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })
 		_, err := c.Put(context.Background(), "k", nil)
 		e := wantErr(t, err, ErrUnknownOutcome)
-		if !strings.Contains(e.Error(), "has not answered") {
+		if !strings.Contains(e.Error(), "has not responded") {
 			t.Error(err)
 		}
 		if took := time.Since(began); took < 2*probeAfter || took > 3*probeAfter {
-			t.Errorf("given up after %v", took)
+			t.Errorf("Put() gave up after %v, want %v to %v", took, 2*probeAfter, 3*probeAfter)
 		}
 		// The server responds normally on the next connection.
 		_, err = c.Get(context.Background(), "k")
@@ -386,11 +386,12 @@ func TestIdleClient_IsQuiet(t *testing.T) {
 		must(t, c.Ping(context.Background()))
 		time.Sleep(time.Hour)
 		if c.sweeper.awake.Load() || c.sweeper.now.Load() > 100 {
-			t.Errorf("awake %v after %d ticks", c.sweeper.awake.Load(), c.sweeper.now.Load())
+			t.Errorf("after an idle hour, sweeper awake = %v at tick %d, want it asleep within 100 ticks",
+				c.sweeper.awake.Load(), c.sweeper.now.Load())
 		}
 		must(t, c.Ping(context.Background()))
 		if n := s.accepted.Load(); n != 1 {
-			t.Errorf("%d connections", n)
+			t.Errorf("the server accepted %d connections, want 1", n)
 		}
 	})
 }

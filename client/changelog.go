@@ -65,7 +65,8 @@ func (h *historyReader) expect(cluster string) error {
 	defer h.mu.Unlock()
 	h.cluster = cmp.Or(h.cluster, cluster)
 	if cluster != h.cluster {
-		return changeLogError(wire.InvalidArgument, "the position is from cluster "+h.cluster+", and this is "+cluster)
+		return changeLogError(wire.InvalidArgument, "the position is from cluster "+h.cluster+
+			", but this is cluster "+cluster)
 	}
 	return nil
 }
@@ -174,7 +175,7 @@ func (h *historyReader) EndsOf(ctx context.Context, partitions []int) ([]changel
 }
 
 // errReached is returned from a callback to stop changelog.Follow at the desired position.
-var errReached = errors.New("the position is reached")
+var errReached = errors.New("reached the target position")
 
 // Newest returns a position that does not split any transaction. The position follows all writes
 // that were acknowledged before the call, and precedes all writes that begin after it returns.
@@ -258,7 +259,7 @@ func (h *historyReader) fetchPiece(
 		return piece, err
 	}
 	if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
-		return piece, changeLogError(wire.ProtocolError, "the reply is damaged")
+		return piece, changeLogError(wire.ProtocolError, "the reply is malformed")
 	}
 	return piece, h.expect(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2]))
 }

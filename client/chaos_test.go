@@ -126,9 +126,9 @@ func TestChaos_IncrementsTakeEffectOnceWhateverHappens(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			answered, unknown := runChaos(t, seed)
 			if answered < 500 {
-				t.Errorf("%d increments were answered, want at least 500", answered)
+				t.Errorf("%d increments were acknowledged, want at least 500", answered)
 			}
-			t.Logf("%d answered, %d unknown", answered, unknown)
+			t.Logf("%d increments acknowledged, %d with an unknown outcome", answered, unknown)
 		})
 	}
 }
@@ -162,7 +162,7 @@ func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan
 	var low, high int64
 	check := func(n int64, what string) {
 		if n < low || n > high {
-			t.Errorf("%s of %s shows %d, want %d to %d", what, key, n, low, high)
+			t.Errorf("%s of %s returned %d, want %d to %d", what, key, n, low, high)
 		}
 		low = max(n, low) // high is unchanged, because an unknown write may still take effect
 	}

@@ -82,11 +82,11 @@ func must(t testing.TB, err error) {
 func wantErr(t testing.TB, err, target error) *Error {
 	t.Helper()
 	if !errors.Is(err, target) {
-		t.Fatalf("got %v, want %v", err, target)
+		t.Fatalf("got error %v, want %v", err, target)
 	}
 	var e *Error
 	if !errors.As(err, &e) {
-		t.Fatalf("%v is no *Error", err)
+		t.Fatalf("got error %v, want an *Error", err)
 	}
 	return e
 }
@@ -98,12 +98,12 @@ func TestPut_StoresWhatGetReturns(t *testing.T) {
 			version, err := c.Put(ctx, "k", []byte(value))
 			must(t, err)
 			if version == 0 {
-				t.Fatal("no version")
+				t.Fatal("Put() returned version 0, want a nonzero version")
 			}
 			got, err := c.Get(ctx, "k")
 			must(t, err)
 			if string(got) != value || got == nil {
-				t.Fatalf("got %d bytes, want %d", len(got), len(value))
+				t.Fatalf("Get() returned %d bytes, want the %d bytes that were stored", len(got), len(value))
 			}
 		}
 		_, err := c.Get(ctx, "absent")
@@ -122,13 +122,13 @@ func TestGetInto_UsesTheCallersMemory(t *testing.T) {
 		got, err := c.GetInto(ctx, "k", dst)
 		must(t, err)
 		if string(got) != "hello" || &got[0] != &dst[0] {
-			t.Fatalf("%q, in another place: %v", got, &got[0] != &dst[0])
+			t.Fatalf("GetInto() = %q (reallocated: %v), want hello in the caller's buffer", got, &got[0] != &dst[0])
 		}
 		if got, err = c.GetInto(ctx, "k", nil); err != nil || string(got) != "hello" {
-			t.Fatalf("into nil: %q %v", got, err)
+			t.Fatalf("GetInto(k, nil) = %q, %v, want hello", got, err)
 		}
 		if got, err = c.GetInto(ctx, "absent", dst); !errors.Is(err, ErrNotFound) || len(got) != 0 {
-			t.Fatalf("absent: %q %v", got, err)
+			t.Fatalf("GetInto(absent) = %q, %v, want an empty slice and ErrNotFound", got, err)
 		}
 	})
 }
@@ -145,11 +145,11 @@ func TestPut_HonoursItsConditions(t *testing.T) {
 		v2, err := c.Put(ctx, "k", []byte("2"), IfVersion(v1))
 		must(t, err)
 		if v2 <= v1 {
-			t.Fatalf("version %d after %d", v2, v1)
+			t.Fatalf("Put() returned version %d, want more than the previous version %d", v2, v1)
 		}
 		_, err = c.CompareAndPut(ctx, "k", v1, []byte("3"))
 		if e := wantErr(t, err, ErrVersionMismatch); e.Version != v2 {
-			t.Fatalf("the error has version %d, the entry %d", e.Version, v2)
+			t.Fatalf("Error.Version = %d, want the current version %d", e.Version, v2)
 		}
 		_, err = c.CompareAndPut(ctx, "k", v2, []byte("3"))
 		must(t, err)
@@ -166,7 +166,7 @@ func TestPut_HonoursItsConditions(t *testing.T) {
 		_, err = c.Put(ctx, "k", []byte("5"), IfAbsent(), WithPrevious(&before))
 		wantErr(t, err, ErrAlreadyExists)
 		if !before.Found || string(before.Value) != "4" {
-			t.Fatalf("WithPrevious stored %+v after a refusal, want the value 4", before)
+			t.Fatalf("WithPrevious stored %+v after a failed condition, want the value 4", before)
 		}
 	})
 }
@@ -200,7 +200,7 @@ func TestIncrement_ReturnsTheNewNumber(t *testing.T) {
 		for _, step := range []struct{ delta, want int64 }{{5, 5}, {-7, -2}, {0, -2}} {
 			got, err := c.Increment(ctx, "n", step.delta)
 			if err != nil || got != step.want {
-				t.Fatalf("%d %v, want %d", got, err, step.want)
+				t.Fatalf("Increment() = %d, %v, want %d", got, err, step.want)
 			}
 		}
 		_, err := c.Increment(ctx, "n", -1<<63)
@@ -234,16 +234,16 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 		}
 		version, err := c.Persist(ctx, "k") // no expiry to remove, so the version is unchanged
 		if version != first || err != nil {
-			t.Fatalf("persist: version %d, want %d, %v", version, first, err)
+			t.Fatalf("Persist() = %d, %v, want the unchanged version %d", version, err, first)
 		}
 		_, err = c.Expire(ctx, "k", time.Hour, IfExpiry())
 		wantErr(t, err, ErrConditionFailed)
 		if e := new(Error); !errors.As(err, &e) || e.Version != first {
-			t.Fatalf("the error has version %d, want %d", e.Version, first)
+			t.Fatalf("Error.Version = %d, want %d", e.Version, first)
 		}
 		version, err = c.Expire(ctx, "k", time.Hour, IfNoExpiry())
 		if version <= first || err != nil {
-			t.Fatalf("expire: version %d after %d, %v", version, first, err)
+			t.Fatalf("Expire() = %d, %v, want a version above %d", version, err, first)
 		}
 		_, err = c.CompareAndPut(ctx, "k", version, []byte("v"), KeepTTL())
 		must(t, err)
@@ -274,7 +274,7 @@ func TestOptions_ThatDoNotApplyAreRefused(t *testing.T) {
 	ctx := context.Background()
 	_, err := c.Get(ctx, "k", WithTTL(time.Second))
 	if e := wantErr(t, err, ErrInvalidArgument); !strings.Contains(e.Message, "WithTTL") {
-		t.Fatal(e)
+		t.Fatalf("Get() with WithTTL returned %v, want a message that names WithTTL", e)
 	}
 	_, err = c.Put(ctx, "k", nil, WithConsistency(Lease))
 	wantErr(t, err, ErrInvalidArgument)
@@ -311,7 +311,7 @@ func TestOptions_HeaderOptionsReachTheServer(t *testing.T) {
 	want := Receipt{Node: s.address(), Version: receipt.Version, Term: 7, Consistency: Linearizable, Acks: AcksQuorum,
 		Durability: SyncAlways, Queue: 1, Apply: 2, Sync: 3}
 	if receipt != want || receipt.Version == 0 {
-		t.Fatalf("%+v, want %+v", receipt, want)
+		t.Fatalf("receipt = %+v, want %+v with a nonzero version", receipt, want)
 	}
 	_, err = c.Get(context.Background(), "k", WithMaxStaleness(2*time.Second))
 	must(t, err)
@@ -346,7 +346,7 @@ func TestBatch_AnswersEachItem(t *testing.T) {
 			b.Expire("a", time.Minute)
 			b.Persist("a")
 			if b.Len() != 8 {
-				t.Fatal(b.Len())
+				t.Fatalf("Len() = %d, want 8", b.Len())
 			}
 			results, err := c.Batch(ctx, &b)
 			must(t, err)
@@ -402,7 +402,7 @@ func TestScan_FindsTheKeys(t *testing.T) {
 		for e, err := range c.Scan(ctx, WithKeysOnly()) {
 			must(t, err)
 			if e.Value != nil {
-				t.Fatal("a value with WithKeysOnly")
+				t.Fatalf("Scan(WithKeysOnly) yielded the value %q, want nil", e.Value)
 			}
 			if count++; count == 3 {
 				break
@@ -416,7 +416,7 @@ func TestScan_FindsTheKeys(t *testing.T) {
 			errs++
 		}
 		if errs != 1 {
-			t.Fatalf("%d errors", errs)
+			t.Fatalf("Scan() with a canceled context yielded %d errors, want 1", errs)
 		}
 	})
 }
@@ -468,7 +468,7 @@ func TestValidation_WhatTheServerWouldRefuseIsNotSent(t *testing.T) {
 	_, err = c.Batch(ctx, &b)
 	wantErr(t, err, ErrTooLarge)
 	if n := s.requests.Load(); n != 0 {
-		t.Fatalf("%d requests were sent", n)
+		t.Fatalf("the server received %d requests, want 0", n)
 	}
 	_, err = c.Put(ctx, "0123456789", make([]byte, 100))
 	must(t, err)
@@ -483,11 +483,11 @@ func TestError_TextHasOperationNodeAndCause(t *testing.T) {
 	}
 	e.Message = e.Cause.Error()
 	if strings.Count(e.Error(), e.Message) != 1 {
-		t.Fatalf("the cause is not named once: %s", e)
+		t.Fatalf("Error() = %q, want the cause to appear exactly once", e.Error())
 	}
 	long := &Error{Op: "GET", Key: strings.Repeat("k", 1000), Status: Status(wire.NotFound)}
 	if len(long.Error()) > 200 {
-		t.Fatalf("%d bytes of text", len(long.Error()))
+		t.Fatalf("Error() for a long key is %d bytes long, want at most 200", len(long.Error()))
 	}
 }
 
@@ -504,7 +504,7 @@ func TestError_EveryStatusHasAnErrorToTestFor(t *testing.T) {
 			}
 		}
 		if matches != 1 && info.Status != wire.OK {
-			t.Errorf("%s matches %d errors", info.Name, matches)
+			t.Errorf("status %s matches %d Err variables, want exactly 1", info.Name, matches)
 		}
 	}
 }

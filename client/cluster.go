@@ -251,7 +251,7 @@ func (c *Client) onLeadersOnce(
 	r := c.routes.Load()
 	leaders, complete := r.leaders()
 	if !complete {
-		return true, &Error{Op: op.Name(), Status: statusUnavailable, Message: "the leader of a partition is not known"}
+		return true, &Error{Op: op.Name(), Status: statusUnavailable, Message: "the leader of a partition is unknown"}
 	}
 	var calls []*call
 	defer func() { c.releaseAll(calls) }()

@@ -31,10 +31,10 @@ func TestFailover_DeadNodeStallsOnlyItsPartitionsAndOnlyUntilANewLeaderIsKnown(t
 						t.Errorf("the call to partition %d returned %v, want success after the failover", p, err)
 					}
 					if p%3 != 1 && took != 0 {
-						t.Errorf("partition %d is led by a node that is well and took %v", p, took)
+						t.Errorf("Put() to partition %d, whose leader is healthy, took %v, want no delay", p, took)
 					}
 					if p%3 == 1 && (took < time.Second || took > 1150*time.Millisecond) {
-						t.Errorf("partition %d was led by the dead node and took %v", p, took)
+						t.Errorf("Put() to partition %d, whose leader died, took %v, want 1s to 1.15s", p, took)
 					}
 				})
 			}
@@ -55,7 +55,7 @@ func TestFailover_DeadNodeWithoutASuccessorIsUnavailableAtTheDeadline(t *testing
 		_, err := c.Put(ctx, fc.keyIn(1), nil)
 		e := wantErr(t, err, ErrUnavailable)
 		if took := time.Since(began); took != 3*time.Second || e.Node != fakeAddress(1) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%v after %v", err, took)
+			t.Errorf("Put() = %v after %v, want DeadlineExceeded on node 1 after 3s", err, took)
 		}
 		fc.revive(1)
 		_, err = c.Put(context.Background(), fc.keyIn(1), nil) // waits for the connection
@@ -86,7 +86,8 @@ func TestFailover_TheDeadlineDoesNotHideWhyAPartitionIsUnavailable(t *testing.T)
 				cancel()
 				time.Sleep(delay) // let the node finish the last attempt
 				if e := wantErr(t, err, ErrUnavailable); e.Message != reason {
-					t.Errorf("%s, refused after %v: %v", name, delay, err)
+					t.Errorf("%s with rejections delayed by %v returned %v, want the message %q",
+						name, delay, err, reason)
 				}
 			}
 		})
@@ -135,7 +136,7 @@ func TestFailover_HungNodesCallsMoveToTheNewLeader(t *testing.T) {
 		fc.failOver(1)
 		wg.Wait()
 		if took := time.Since(began); took < silentAfter || took > silentAfter+200*time.Millisecond {
-			t.Errorf("moved after %v", took)
+			t.Errorf("the calls moved to the new leader after %v, want about %v", took, silentAfter)
 		}
 		// New calls must not wait, and the request that the hung node eventually executes must have
 		// no effect.

@@ -33,7 +33,7 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 			return len(s.conns)
 		}
 		if connections(3) != 1 {
-			t.Fatal("node 3 is not connected")
+			t.Fatalf("node 3 has %d connections, want 1", connections(3))
 		}
 		// Node 3 leaves the cluster during a call. The client must keep the connection open until
 		// the reply arrives.
@@ -45,17 +45,17 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 		fc.lead(-1, 3)
 		time.Sleep(300 * time.Millisecond)
 		if connections(3) != 1 {
-			t.Error("the connection was closed while a call was under way")
+			t.Error("the connection to node 3 was closed while a call was in progress, want it open")
 		}
 		fc.unhang(3)
 		fc.lead(0, 3)
 		wantErr(t, <-result, ErrNotFound)
 		time.Sleep(300 * time.Millisecond)
 		if connections(3) != 0 {
-			t.Error("node 3 is still connected")
+			t.Error("node 3 is still connected after its last call finished, want it disconnected")
 		}
 		if n := len(*c.all.Load()); n != 3 {
-			t.Errorf("the client keeps %d nodes, want 3", n)
+			t.Errorf("the client tracks %d nodes, want 3", n)
 		}
 		_, err := c.Put(context.Background(), fc.keyIn(3), nil)
 		must(t, err)
@@ -64,7 +64,7 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 		fc.lead(3, 0, 3)
 		time.Sleep(300 * time.Millisecond)
 		if connections(3) != 1 || connections(0) != 0 {
-			t.Errorf("%d connections to node 3, %d to node 0, want 1 and 0", connections(3), connections(0))
+			t.Errorf("got %d connections to node 3 and %d to node 0, want 1 and 0", connections(3), connections(0))
 		}
 		_, err = c.Put(context.Background(), fc.keyIn(3), nil)
 		must(t, err)
@@ -101,7 +101,7 @@ func TestTopology_SingleServerBecomesACluster(t *testing.T) {
 		c := fc.open(t)
 		synctest.Wait()
 		if c.routes.Load() != nil {
-			t.Error("a lone server has routes")
+			t.Error("the client has routes for a standalone server, want none")
 		}
 		_, err := c.Put(context.Background(), fc.keyIn(1), nil)
 		must(t, err)
@@ -149,7 +149,7 @@ func TestAddressMap_LeadsThroughForwardedPorts(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if dialled["forwarded-1:9"] != 1 || dialled["forwarded-2:9"] != 1 || dialled[fakeAddress(1)] != 0 {
-			t.Errorf("the client dialled %v, want each mapped address once and no advertised one", dialled)
+			t.Errorf("the client dialed %v, want each mapped address once and no advertised address", dialled)
 		}
 	}, func(o *Options) {
 		dial := o.Dial
@@ -310,7 +310,7 @@ func TestWithNode_AsksThatNode(t *testing.T) {
 			for _, name := range []string{fmt.Sprint("id-", i), fakeAddress(i)} {
 				must(t, c.Ping(ctx, WithNode(name)))
 				if at != i {
-					t.Errorf("ping of %s went to node %d, want %d", name, at, i)
+					t.Errorf("Ping(WithNode(%s)) went to node %d, want %d", name, at, i)
 				}
 				_, err := c.Stats(ctx, WithNode(name))
 				must(t, err)
@@ -318,7 +318,7 @@ func TestWithNode_AsksThatNode(t *testing.T) {
 				must(t, err)
 				must(t, c.Snapshot(ctx, WithNode(name)))
 				if at != i {
-					t.Errorf("snapshot of %s went to node %d, want %d", name, at, i)
+					t.Errorf("Snapshot(WithNode(%s)) went to node %d, want %d", name, at, i)
 				}
 			}
 		}

@@ -103,7 +103,7 @@ func TestRelaxedReads_RedirectToADeadLeaderDoesNotOverrideTheTopology(t *testing
 			}
 		}
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("took %v, while the leader that the topology names serves", took)
+			t.Errorf("the calls took %v, want at most 1s because the leader in the topology is healthy", took)
 		}
 	})
 }
@@ -124,7 +124,7 @@ func TestRelaxedReads_HungReplicaLosesItsRelaxedReads(t *testing.T) {
 		}
 		wg.Wait()
 		if took := time.Since(began); took > silentAfter+200*time.Millisecond {
-			t.Errorf("took %v", took)
+			t.Errorf("the reads took %v, want them to leave the hung replicas after about %v", took, silentAfter)
 		}
 	})
 }
@@ -170,7 +170,7 @@ func TestSessionReads_AskForWhatTheClientHasSeen(t *testing.T) {
 		slices.Sort(last)
 		want := []uint64{0, v1, 0, results[1].Version, results[1].Version, newest, 0, newest}
 		if !slices.Equal(asked, want) {
-			t.Errorf("%v, want %v", asked, want)
+			t.Errorf("the session reads carried the tokens %v, want %v", asked, want)
 		}
 	})
 }

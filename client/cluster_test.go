@@ -36,7 +36,7 @@ func TestRouting_EachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 			must(t, err)
 		}
 		if n := fc.refusals(); n != 0 {
-			t.Errorf("%d requests went to nodes that do not lead", n)
+			t.Errorf("%d requests went to a node that is not the leader, want 0", n)
 		}
 		for _, line := range fc.executed() {
 			var node int
@@ -46,7 +46,7 @@ func TestRouting_EachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 				continue
 			}
 			if p := fc.partitionOf(&wire.Request{Op: wire.OpGet, Body: []byte(key)}); p%3 != node {
-				t.Errorf("%s: partition %d", line, p)
+				t.Errorf("request %q was executed on node %d, want the leader of partition %d", line, node, p)
 			}
 		}
 	})
@@ -60,7 +60,7 @@ func TestRouting_OneConnectionPerNode(t *testing.T) {
 		}
 		for i, s := range fc.nodes {
 			if n := s.accepted.Load(); n != 1 {
-				t.Errorf("%d connections to node %d", n, i)
+				t.Errorf("got %d connections to node %d, want 1", n, i)
 			}
 		}
 	})
@@ -74,7 +74,8 @@ func TestRouting_RedirectIsFollowedImmediately(t *testing.T) {
 		_, err := c.Put(context.Background(), fc.keyIn(0), nil)
 		must(t, err)
 		if time.Since(began) != 0 || fc.refusals() != 1 {
-			t.Errorf("took %v, %d refusals", time.Since(began), fc.refusals())
+			t.Errorf("Put() took %v with %d redirects, want no delay and 1 redirect",
+				time.Since(began), fc.refusals())
 		}
 		time.Sleep(2 * retry.RefreshPauses.Last)
 		// The redirect triggered a refresh of the whole topology, so the other partition needs no
@@ -82,7 +83,7 @@ func TestRouting_RedirectIsFollowedImmediately(t *testing.T) {
 		_, err = c.Put(context.Background(), fc.keyIn(3), nil)
 		must(t, err)
 		if n := fc.refusals(); n != 1 {
-			t.Errorf("%d refusals", n)
+			t.Errorf("got %d redirects in total, want 1", n)
 		}
 	})
 }
@@ -96,7 +97,7 @@ func TestRouting_PushedTopologyNeedsNoRefusal(t *testing.T) {
 			must(t, err)
 		}
 		if n := fc.refusals(); n != 0 {
-			t.Errorf("%d refusals", n)
+			t.Errorf("got %d redirects after the topology was pushed, want 0", n)
 		}
 	})
 }
@@ -132,7 +133,7 @@ func TestRouting_TopologyOfANodeThatIsBehindUndoesNothing(t *testing.T) {
 		_, err = c.Put(context.Background(), fc.keyIn(0), nil)
 		must(t, err)
 		if n := fc.refusals(); n != 1 {
-			t.Errorf("%d refusals, want the one that taught the change", n)
+			t.Errorf("got %d redirects, want only the one that announced the new leader", n)
 		}
 		older := *before
 		older.Epoch = 0
@@ -165,7 +166,7 @@ func TestRouting_PartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.
 					fc.lead(1, 0)
 					wg.Wait()
 					if took := time.Since(began); took > 950*time.Millisecond {
-						t.Errorf("took %v", took)
+						t.Errorf("the calls took %v, want at most 950ms for an election that takes 700ms", took)
 					}
 					if n, err := c.Increment(context.Background(), fc.keyIn(0), 0); n != 20 || err != nil {
 						t.Errorf("Increment() = %d, %v, want 20", n, err)
@@ -192,7 +193,8 @@ func TestRouting_SplitPartitionIsFoundWithItsSessions(t *testing.T) {
 		fc.on(func(_ int, _ *fakeSession, r *wire.Request) bool {
 			if r.Op == wire.OpGet && fc.partitionOf(r) == into {
 				if asked = append(asked, r.Consistency); len(asked) > 1 && r.ConsistencyArg < fc.applied[into] {
-					t.Errorf("a read asked for index %d, the client has seen %d", r.ConsistencyArg, fc.applied[into])
+					t.Errorf("a session read carried the token %d, want at least %d",
+						r.ConsistencyArg, fc.applied[into])
 				}
 			}
 			return false
@@ -205,10 +207,11 @@ func TestRouting_SplitPartitionIsFoundWithItsSessions(t *testing.T) {
 		_, err := c.GetBatch(ctx, keys)
 		must(t, err)
 		if len(asked) < 2 || asked[0] != wire.Linearizable || slices.ContainsFunc(asked[1:], func(c wire.Consistency) bool { return c != wire.SessionReads }) {
-			t.Errorf("session reads of the new partition had the levels %v: only the first one has to be linearizable", asked)
+			t.Errorf("reads of the new partition used the levels %v, want Linearizable once and "+
+				"then SessionReads", asked)
 		}
 		if n := fc.refusals(); n != 0 {
-			t.Errorf("%d requests went to nodes that do not lead", n)
+			t.Errorf("%d requests went to a node that is not the leader, want 0", n)
 		}
 	})
 }

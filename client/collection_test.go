@@ -46,7 +46,8 @@ func (s *steps) want(t *testing.T, want ...string) {
 	t.Helper()
 	for i := range max(len(want), len(s.got)) {
 		if i >= len(want) || i >= len(s.got) || s.got[i] != want[i] {
-			t.Fatalf("from step %d on:\n%q, want\n%q", i, s.got[min(i, len(s.got)):], want[min(i, len(want)):])
+			t.Fatalf("results differ from step %d on:\ngot  %q\nwant %q",
+				i, s.got[min(i, len(s.got)):], want[min(i, len(want)):])
 		}
 	}
 }
@@ -211,7 +212,7 @@ func TestPop_WaitsForAnElement(t *testing.T) {
 		_, err := c.List("jobs").PushRight(t.Context(), job)
 		Must(t, err)
 		if got := <-popped; got != job+"<nil>" {
-			t.Fatalf("popped %q, want %q", got, job)
+			t.Fatalf("PopLeft() = %q, want %q", got, job)
 		}
 	}
 	timesOut(t, func(ctx context.Context) error {

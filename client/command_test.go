@@ -32,7 +32,8 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			version, args := decodeCommand(t, r.Body)
 			if version != 3 || len(args) != 3 || args[0] != "GETRANGE" || args[2] != "" || r.Writes() {
-				t.Errorf("%+v: RESP%d %q", r, version, args)
+				t.Errorf("the server got %+v with RESP%d and arguments %q, want a read-only RESP3 GETRANGE",
+					r, version, args)
 			}
 			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte("$2\r\nhi\r\n"))
 			return true
@@ -44,7 +45,8 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 		large := bytes.Repeat([]byte("x"), 100_000)
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			if _, args := decodeCommand(t, r.Body); len(args) != 3 || len(args[2]) != len(large) || !r.Writes() {
-				t.Errorf("%+v: %d arguments", r.Op, len(args))
+				t.Errorf("the server got %+v with %d arguments, want a write with 3 arguments and the whole value",
+					r.Op, len(args))
 			}
 			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte("+OK\r\n"))
 			return true

@@ -42,7 +42,8 @@ func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
 				}
 				var err error
 				if dst, err = c.GetInto(ctx, key, dst); err != nil || !bytes.Equal(dst, value) {
-					t.Errorf("%s: %d bytes, want %d, %v", key, len(dst), len(value), err)
+					t.Errorf("GetInto(%s) returned %d bytes, %v, want the %d bytes that were stored",
+						key, len(dst), err, len(value))
 				}
 				cancel()
 			}
@@ -91,7 +92,7 @@ func TestConcurrency_CancellingDoesNotAffectOtherCalls(t *testing.T) {
 					var got []byte
 					got, err = c.GetInto(context.Background(), key, dst)
 					if err == nil && string(got) != want {
-						t.Errorf("%s: %q, want %q", key, got, want)
+						t.Errorf("GetInto(%s) = %q, want %q", key, got, want)
 					}
 					answered.Add(1)
 				} else if errors.Is(err, ErrCanceled) || errors.Is(err, ErrUnknownOutcome) {
@@ -112,7 +113,7 @@ func TestConcurrency_CancellingDoesNotAffectOtherCalls(t *testing.T) {
 	close(stop)
 	breaker.Wait()
 	if answered.Load() == 0 || ended.Load() == 0 {
-		t.Fatalf("%d answered, %d ended", answered.Load(), ended.Load())
+		t.Fatalf("%d calls succeeded and %d were interrupted, want some of each", answered.Load(), ended.Load())
 	}
 }
 
@@ -143,7 +144,8 @@ func TestConcurrency_NoSlotIsLost(t *testing.T) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%d unsettled, %d bytes, %d slots taken, waiting %v", unreleased, bytes, free, waiting)
+			t.Fatalf("%d requests and %d bytes in flight, %d slots in use, first waiting call %v, want none",
+				unreleased, bytes, free, waiting)
 		}
 	}
 }
@@ -187,7 +189,7 @@ func TestHotPath_AllocatesOnlyTheValue(t *testing.T) {
 	} {
 		f.call()
 		if n := testing.AllocsPerRun(500, f.call); n > f.want {
-			t.Errorf("%s: %v allocations, want %v", name, n, f.want)
+			t.Errorf("%s made %v allocations, want at most %v", name, n, f.want)
 		}
 	}
 }

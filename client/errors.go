@@ -56,7 +56,7 @@ var (
 	ErrBusy = sentinelOf(wire.Busy, "server is busy")
 	// ErrCompacted is returned by a Watcher or Feed when the cluster no longer retains the changes
 	// that follow its position.
-	ErrCompacted = sentinelOf(wire.Compacted, "changes are not remembered any more")
+	ErrCompacted = sentinelOf(wire.Compacted, "changes are no longer retained")
 	// ErrOtherTimeline is returned by a Watcher or Feed whose position includes writes that the
 	// cluster no longer has. This happens when the cluster's data was rolled back to an earlier
 	// copy, or when the writes were lost in a power failure or a repair.

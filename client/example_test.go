@@ -210,9 +210,9 @@ func ExampleError() {
 	case err == nil:
 		fmt.Println("done")
 	case errors.Is(err, client.ErrUnknownOutcome):
-		fmt.Println("it may have happened: read before trying again")
+		fmt.Println("the write may have been applied: read the key before retrying")
 	case errors.As(err, &e):
-		fmt.Println("it has not happened:", e.Status, e.RetryAfter)
+		fmt.Println("the write was not applied:", e.Status, e.RetryAfter)
 	}
 	// Output: done
 }

@@ -310,10 +310,12 @@ func (fc *fakeCluster) check(r *wire.Request) {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
 	if r.Sequence <= fc.acked[r.Session] {
-		fc.t.Errorf("write %d comes although %d are acknowledged", r.Sequence, fc.acked[r.Session])
+		fc.t.Errorf("got a write with sequence number %d, want one above the acknowledged %d",
+			r.Sequence, fc.acked[r.Session])
 	}
 	if r.Acknowledged >= r.Sequence {
-		fc.t.Errorf("write %d acknowledges %d", r.Sequence, r.Acknowledged)
+		fc.t.Errorf("write %d acknowledges sequence number %d, want only earlier writes acknowledged",
+			r.Sequence, r.Acknowledged)
 	}
 	fc.acked[r.Session] = max(fc.acked[r.Session], r.Acknowledged)
 	w := fakeWrite{session: r.Session, sequence: r.Sequence}
@@ -323,7 +325,8 @@ func (fc *fakeCluster) check(r *wire.Request) {
 	}
 	content := append([]byte{byte(r.Op), flags}, r.Body...)
 	if old, ok := fc.writes[w]; ok && !bytes.Equal(old, content) {
-		fc.t.Errorf("write %d was %x and is %x", r.Sequence, old, content)
+		fc.t.Errorf("sequence number %d was used for request %x and again for the different request %x",
+			r.Sequence, old, content)
 	}
 	fc.writes[w] = content
 }
@@ -494,7 +497,7 @@ func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 		return
 	}
 	if inner != 0 && int(inner>>32) != node+1 {
-		fc.t.Errorf("node %d gets a cursor of node %d", node, int(inner>>32)-1)
+		fc.t.Errorf("node %d received a cursor that was issued by node %d", node, int(inner>>32)-1)
 	}
 	fc.store.mu.Lock()
 	defer fc.store.mu.Unlock()

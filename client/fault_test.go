@@ -117,7 +117,7 @@ func TestConnection_UnreachableServerIsDialledWithBackoff(t *testing.T) {
 		time.Sleep(time.Hour - time.Since(began))
 		mu.Lock()
 		if n := len(dials); n < 1000 || n > 4000 { // one dial every one to two seconds
-			t.Errorf("%d dials in an hour, want 1000 to 4000", n)
+			t.Errorf("got %d dials in an hour, want 1000 to 4000", n)
 		}
 		longest := retry.DialPauses.Last
 		for i := 20; i < len(dials)-1; i++ {
@@ -169,7 +169,7 @@ func TestConnection_EndsAtGarbageFromTheServer(t *testing.T) {
 		"a stale reply with ID 0":     frame(0, 0, 0, 0),
 		"an error for the connection": frame(0, 0, uint16(wire.TooLarge), 0, []byte("too much")...),
 		"unknown flags":               frame(0, 0xFF, 0, 0),
-		"header fields cut off":       frame(0, 1, 0, 0, 1, 2, 3),
+		"truncated header fields":     frame(0, 1, 0, 0, 1, 2, 3),
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
@@ -358,7 +358,7 @@ func TestClose_EndsAStalledHandshake(t *testing.T) {
 		began := time.Now()
 		must(t, c.Close())
 		if time.Since(began) != 0 {
-			t.Error("Close waited for the handshake")
+			t.Errorf("Close() took %v, want it not to wait for the handshake", time.Since(began))
 		}
 		if len(stalled) == 0 {
 			t.Error("the client did not reconnect, so no handshake stalled")
@@ -407,7 +407,7 @@ func TestConnection_SecondAddressTakesOver(t *testing.T) {
 	first.stop()
 	must(t, c.Ping(ctx))
 	if second.requests.Load() == 0 {
-		t.Fatal("the second server got no request")
+		t.Fatal("the second server received no requests, want it to take over")
 	}
 }
 
@@ -445,7 +445,7 @@ func TestConnection_CallWaitsUntilAFailedConnectionIsReplaced(t *testing.T) {
 		cn.err = net.ErrClosed // the link's goroutine has not noticed the failure yet
 		cn.mu.Unlock()
 		if again, err := c.connection(ctx, cl); err == nil {
-			t.Errorf("connection() succeeded (with the failed connection: %v), want a timeout", again == cn)
+			t.Errorf("connection() succeeded (returned the failed connection: %v), want a timeout", again == cn)
 		}
 		cn.mu.Lock()
 		cn.err = nil

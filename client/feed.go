@@ -98,7 +98,7 @@ func (rawClient) FeedOf(source changelog.History, after changelog.Position) *Fee
 }
 
 // errBreak stops changelog.Follow when the caller breaks out of its loop.
-var errBreak = errors.New("the loop has ended")
+var errBreak = errors.New("iteration stopped")
 
 // Transactions returns an iterator that yields transactions in a serial order as they are
 // committed. Writes to the same key appear in real-time order, but independent writes to different

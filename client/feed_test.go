@@ -130,7 +130,8 @@ func TestFeed_HasWholeTransactionsAlsoAfterARestart(t *testing.T) {
 		}
 		slices.Sort(got) // independent writes to different partitions are not ordered
 		if slices.Sort(want); !slices.Equal(got, want) || u.feed.Position() != end {
-			t.Errorf("the transactions have %v commands, want %v; at %s, want %s", got, want, u.feed.Position(), end)
+			t.Errorf("after the restart, transaction sizes = %v, want %v; position = %s, want %s",
+				got, want, u.feed.Position(), end)
 		}
 	})
 }
@@ -145,12 +146,13 @@ func TestFeed_HasACollectionThatTheLogHasOnlyAsAReference(t *testing.T) {
 		commands := u.next().Commands
 		i := slices.IndexFunc(commands, func(c Command) bool { return c.Name() == "RESTORE" })
 		if len(commands) != 2 || i < 0 {
-			t.Fatalf("%d commands, and RESTORE at %d", len(commands), i)
+			t.Fatalf("got %d commands with RESTORE at index %d, want 2 commands including a RESTORE",
+				len(commands), i)
 		}
 		_, err := u.c.DoKey(t.Context(), []byte("b"), commands[i].Args, false, 2)
 		must(t, err)
 		if n, err := u.c.List("b").Len(t.Context()); n != 3000 {
-			t.Errorf("the list has %d elements: %v", n, err)
+			t.Errorf("Len() of the restored list = %d, %v, want 3000", n, err)
 		}
 	})
 }
@@ -173,20 +175,22 @@ func TestFeed_RefusesWhatItCannotDeliver(t *testing.T) {
 		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.Partitions = 1 }).Addr())
 		cluster, _, _ := strings.Cut(u.feed.Position(), "/")
 		if _, err := u.c.Feed(t.Context(), After("00000000/0:0")); !strings.Contains(fmt.Sprint(err), "from cluster 00000000") {
-			t.Errorf("another cluster: %v", err)
+			t.Errorf("Feed() with a position from another cluster returned %v, want an error that "+
+				"names that cluster", err)
 		}
 		feed, err := u.c.Feed(t.Context(), After(cluster+"/0:99"))
 		must(t, err)
 		for _, err := range feed.Transactions(t.Context()) {
 			if !errors.Is(err, ErrCompacted) || !strings.Contains(err.Error(), "ahead of the partition's log") {
-				t.Errorf("a position in the future: %v", err)
+				t.Errorf("Transactions() from a future position yielded %v, want ErrCompacted for a "+
+					"position ahead of the log", err)
 			}
 		}
 		c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t).Addr()}})
 		must(t, err)
 		defer c.Close()
 		if _, err := c.Feed(t.Context()); !strings.Contains(fmt.Sprint(err), "keeps no change log") {
-			t.Errorf("in memory: %v", err)
+			t.Errorf("Feed() on an in-memory node returned %v, want an error that it keeps no change log", err)
 		}
 	})
 }

@@ -34,11 +34,12 @@ func TestForward_SendsTheRequestAsItIs(t *testing.T) {
 		var reply wire.Response
 		must(t, rawclient.Of(c).Forward(ctx, 3, &req, &reply))
 		if !reflect.DeepEqual(req, before) {
-			t.Error("the request was changed")
+			t.Errorf("Forward() modified the request to %+v, want %+v", req, before)
 		}
 		got := *seen.Load()
 		if got.DeadlineMs < 59_000 || got.DeadlineMs > 60_001 {
-			t.Errorf("deadline %d ms, want the context's", got.DeadlineMs)
+			t.Errorf("the server got a deadline of %d ms, want the context's deadline of about 60000 ms",
+				got.DeadlineMs)
 		}
 		want := before
 		want.Flags &^= wire.FlagEpoch
@@ -46,11 +47,11 @@ func TestForward_SendsTheRequestAsItIs(t *testing.T) {
 		want.DeadlineMs = got.DeadlineMs
 		want.Epoch = 0
 		if !reflect.DeepEqual(got, want) {
-			t.Errorf("sent\n%+v, want\n%+v", got, want)
+			t.Errorf("the server got\n%+v\nwant\n%+v", got, want)
 		}
 		if reply.Status != wire.OK || reply.Version == 0 || reply.Term != 7 || reply.SyncNs != 3 ||
 			reply.Flags != wire.ReplyVersion|wire.ReplyReceipt|wire.ReplyTiming {
-			t.Errorf("reply %+v", reply)
+			t.Errorf("Forward() stored %+v, want OK with a version, a receipt and timings", reply)
 		}
 	})
 }
@@ -124,14 +125,14 @@ func TestForwardToAll_AsksAgainForTheInventoryOfANodeThatHasRestarted(t *testing
 		replies, err := rawclient.Of(c).ForwardToAll(t.Context(), &req)
 		must(t, err)
 		if want := [][]byte{{0}, {1}, {2}}; !reflect.DeepEqual(replies, want) {
-			t.Errorf("replies %v, want %v", replies, want)
+			t.Errorf("ForwardToAll() = %v, want %v", replies, want)
 		}
 
 		fc.kill(2)
 		replies, err = rawclient.Of(c).ForwardToAll(t.Context(), &req)
 		must(t, err)
 		if want := [][]byte{{0}, {1}}; !reflect.DeepEqual(replies, want) {
-			t.Errorf("with a dead node: replies %v, want %v", replies, want)
+			t.Errorf("ForwardToAll() with a dead node = %v, want %v", replies, want)
 		}
 	})
 }

@@ -68,7 +68,7 @@ func (j JSONReader) request(name, path string, values ...any) ([]string, error) 
 	// The server would interpret any other path in the legacy syntax, whose replies have a
 	// different form.
 	if path != "$" && !strings.HasPrefix(path, "$.") && !strings.HasPrefix(path, "$[") {
-		return nil, invalidArgument(name, j.key, "a path is $, or begins with $. or $[")
+		return nil, invalidArgument(name, j.key, "the path must be $ or begin with $. or $[")
 	}
 	args := []string{name, j.key, path}
 	for _, value := range values {

@@ -25,7 +25,7 @@ func TestEval_WithDeclaredKeysGoesToTheirLeader(t *testing.T) {
 			evalWith(t, c, "1", fc.keyIn(p))
 		}
 		if n := fc.refusals(); n != 0 {
-			t.Errorf("%d redirects", n)
+			t.Errorf("got %d redirects, want 0", n)
 		}
 	})
 }
@@ -36,11 +36,11 @@ func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
 		for p := range 6 {
 			evalWith(t, c, "0", fc.keyIn(p))
 			if c.routes.Load().hasRedirects() {
-				t.Errorf("the redirect to partition %d has changed the routes", p)
+				t.Errorf("the redirect to partition %d changed the routes, want them unchanged", p)
 			}
 		}
 		if n := fc.refusals(); n != 4 || time.Since(began) > 0 {
-			t.Errorf("%d redirects in %v, want 4 without a pause", n, time.Since(began))
+			t.Errorf("got %d redirects in %v, want 4 without any delay", n, time.Since(began))
 		}
 	})
 }
@@ -56,7 +56,8 @@ func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 			clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 				fc.on(nil, func(node int, fs *fakeSession, r *wire.Request) {
 					if marked := r.OpFlags&wire.CommandRetry != 0; r.Op == wire.OpCommand && node != 0 && marked != (node == 2) {
-						t.Errorf("marked as a retry at node %d: %v", node, marked)
+						t.Errorf("the attempt on node %d has CommandRetry = %v, want it set only on node 2",
+							node, marked)
 					}
 					if node == 1 && r.Op == wire.OpCommand {
 						fs.out = nil // discard the reply after executing the script
@@ -74,10 +75,10 @@ func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 				fc.lead(2, 1)
 				<-done
 				if took := time.Since(began); took >= probeAfter {
-					t.Errorf("the reply came %v after the election", took)
+					t.Errorf("the reply arrived %v after the election, want less than %v", took, probeAfter)
 				}
 				if log := fc.executed(); !slices.Equal(log, []string{"1 COMMAND "}) {
-					t.Errorf("executed: %q", log)
+					t.Errorf("the cluster executed %q, want one COMMAND on node 1", log)
 				}
 			})
 		})

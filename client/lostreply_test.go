@@ -55,7 +55,7 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 	for want := int64(1); want <= 3; want++ {
 		lose("RPUSH")
 		if n, err := c.List("list").PushRight(ctx, "x"); n != want || err != nil {
-			t.Fatalf("push: %d %v, want %d", n, err, want)
+			t.Fatalf("PushRight() = %d, %v, want %d", n, err, want)
 		}
 		lose("COMMIT")
 		var length, sum *Later[int64]
@@ -68,21 +68,21 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 		})
 		Must(t, err)
 		if n, err := length.Result(); n != want || err != nil {
-			t.Fatalf("transaction: %d %v, want %d", n, err, want)
+			t.Fatalf("result of PushRight in the transaction = %d, %v, want %d", n, err, want)
 		}
 		if n, err := sum.Result(); n != want || err != nil {
-			t.Fatalf("transaction: %d %v, want %d", n, err, want)
+			t.Fatalf("result of Increment in the transaction = %d, %v, want %d", n, err, want)
 		}
 		if cut.text.Load() != nil {
-			t.Fatal("no connection was cut")
+			t.Fatal("no connection was cut, so the test did not exercise a lost reply")
 		}
 	}
 	lose("LPOP")
 	if element, err := c.List("list").PopLeft(ctx); element != "x" || err != nil {
-		t.Errorf("pop: %q %v", element, err)
+		t.Errorf("PopLeft() = %q, %v, want x", element, err)
 	}
 	if n, err := c.List("list").Len(ctx); n != 2 || err != nil {
-		t.Errorf("%d elements are left, want 2 (%v)", n, err)
+		t.Errorf("Len() after one pop = %d, %v, want 2", n, err)
 	}
 }
 
@@ -107,6 +107,6 @@ func TestLostReply_CommittedTransactionDoesNotFailWhenItIsRepeated(t *testing.T)
 
 func TestLostReply_MessageWhoseReplyIsLostIsNotSentAgain(t *testing.T) {
 	if _, err := cutClient(t, "news").Publish(t.Context(), "news", nil); err == nil {
-		t.Error("a reply has come, so the message was sent twice")
+		t.Error("Publish() succeeded although its reply was lost, so the message was sent twice; want an error")
 	}
 }

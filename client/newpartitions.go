@@ -35,7 +35,7 @@ func (cl *call) coversPartition() bool {
 	return false
 }
 
-var errNoTopology = errors.New("the node has not sent its topology")
+var errNoTopology = errors.New("the node did not send its topology")
 
 // learnPartitions ensures that the client knows every partition that the node knew when it replied
 // to cl. It returns false if the node's topology was needed but could not be fetched.

@@ -71,7 +71,7 @@ func TestSplit_VisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
 		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 			unnoticedSplit(fc)
 			if n := partitions(t, fc, c); n != 4 {
-				t.Errorf("a %s knows %d of 4 partitions", name, n)
+				t.Errorf("%s covered %d partitions, want 4", name, n)
 			}
 		})
 	}
@@ -88,7 +88,7 @@ func TestSplit_CountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
 		fc.mu.Unlock()
 		fc.split(0, 1) // this node was not a leader before
 		if n, err := c.Count(t.Context()); n != 20 || err != nil {
-			t.Errorf("%d of 20 keys: %v", n, err)
+			t.Errorf("Count() = %d, %v, want 20", n, err)
 		}
 	})
 }
@@ -130,7 +130,8 @@ func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 			must(t, rawclient.Of(c).Forward(t.Context(), want.partition, &req, &reply))
 			must(t, page.Decode(req.OpFlags, reply.Body))
 			if page.Len() != want.keys || page.NextCursor != want.next {
-				t.Errorf("partition %d: %d keys, next cursor %#x", want.partition, page.Len(), page.NextCursor)
+				t.Errorf("scan of partition %d returned %d keys and cursor %#x, want %d keys and cursor %#x",
+					want.partition, page.Len(), page.NextCursor, want.keys, want.next)
 			}
 		})
 	}
@@ -146,7 +147,7 @@ func TestSplit_ClientOfANodeThatWasLoadingUsesTheTopologyThatItAsksFor(t *testin
 		defer c.Close()
 		fc.on(nil, nil)
 		if _, err := c.Topology(t.Context()); err != nil || len(c.nodesNotDown()) != 3 {
-			t.Errorf("a message would reach %d of 3 nodes: %v", len(c.nodesNotDown()), err)
+			t.Errorf("after Topology(), the client knows %d nodes (error: %v), want 3", len(c.nodesNotDown()), err)
 		}
 	})
 }

@@ -390,7 +390,7 @@ func (l *link) checkHello(h *wire.ServerHello) error {
 	}
 	if h.Version != wire.Version1 {
 		return l.dialError(wire.UnsupportedVersion,
-			fmt.Errorf("the server chose version %d, which was not offered", h.Version))
+			fmt.Errorf("the server chose protocol version %d, which the client did not offer", h.Version))
 	}
 	if h.Limits.MaxFrame < minMaxFrame {
 		return l.dialError(wire.ProtocolError,

@@ -47,7 +47,7 @@ func TestObserver_SeesEachRequest(t *testing.T) {
 	c.Transact(ctx, func(tx *Txn) error { tx.Delete("k"); return nil })
 	want := []string{"ann GET none true true 0", "ann PUT k true false 1", "ann HSET h true false 2", "ann TRANSACT k true false 3"}
 	if !slices.Equal(seen.lines, want) {
-		t.Errorf("%q, want %q", seen.lines, want)
+		t.Errorf("the observer recorded %q, want %q", seen.lines, want)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestGetAndExpire_ReturnsTheValueAndSetsItsExpiry(t *testing.T) {
 	Must(t, err)
 	value, version, err := c.GetAndExpire(ctx, "session", time.Hour)
 	if string(value) != "ann" || version <= first || err != nil {
-		t.Fatalf("%q, version %d after %d, %v", value, version, first, err)
+		t.Fatalf("GetAndExpire() = %q, %d, %v, want ann and a version above %d", value, version, err, first)
 	}
 	_, err = c.CompareAndPut(ctx, "session", version, []byte("bob"), KeepTTL())
 	Must(t, err)
@@ -86,7 +86,7 @@ func TestGather_AnswersEachCall(t *testing.T) {
 	WantErr(t, err, ErrNotFound)
 	for i, element := range got[:len(ids)] {
 		if element != fmt.Sprint(i) {
-			t.Fatalf("result %d is %q", i, element)
+			t.Fatalf("Gather() result %d = %q, want %q", i, element, fmt.Sprint(i))
 		}
 	}
 }

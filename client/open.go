@@ -74,21 +74,21 @@ const (
 // withDefaults validates o and returns a copy in which unset fields have their default values.
 func (o Options) withDefaults() (Options, error) {
 	if len(o.Addresses) == 0 {
-		return o, errors.New("vegadb: Options.Addresses is empty: name at least one host:port")
+		return o, errors.New("vegadb: Options.Addresses is empty: specify at least one host:port")
 	}
 	for _, a := range o.Addresses {
 		if _, _, err := net.SplitHostPort(a); err != nil {
-			return o, fmt.Errorf("vegadb: address %q is not host:port: %w", a, err)
+			return o, fmt.Errorf("vegadb: address %q is not of the form host:port: %w", a, err)
 		}
 	}
 	o.Addresses = slices.Clone(o.Addresses)
 	o.Connections = cmp.Or(o.Connections, 1)
 	if o.Connections < 0 || o.Connections > maxConnections {
-		return o, fmt.Errorf("vegadb: Options.Connections is %d: it must lie between 1 and %d",
+		return o, fmt.Errorf("vegadb: Options.Connections is %d: it must be between 1 and %d",
 			o.Connections, maxConnections)
 	}
 	if o.Database < 0 || o.Database >= database.Count {
-		return o, fmt.Errorf("vegadb: Options.Database is %d: it must lie between 0 and %d",
+		return o, fmt.Errorf("vegadb: Options.Database is %d: it must be between 0 and %d",
 			o.Database, database.Count-1)
 	}
 	o.Timeout = cmp.Or(o.Timeout, defaultTimeout) // a negative value means no limit
@@ -254,7 +254,8 @@ func (c *Client) checkCluster(n *node, id string) error {
 		c.clusterFrom = n
 	}
 	if id != c.clusterID {
-		return fmt.Errorf("it belongs to cluster %q, not to cluster %q like %s", id, c.clusterID, c.clusterFrom.address)
+		return fmt.Errorf("it belongs to cluster %q, not to cluster %q, which the client reached at %s",
+			id, c.clusterID, c.clusterFrom.address)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func silentAddress(t *testing.T) string {
 func TestOpen_RefusesBadOptions(t *testing.T) {
 	for _, opts := range []Options{{}, {Addresses: []string{"nohost"}}, {Addresses: []string{"h:1"}, Connections: 17}} {
 		if _, err := Open(context.Background(), opts); err == nil {
-			t.Errorf("%+v was accepted", opts)
+			t.Errorf("Open(%+v) succeeded, want an error", opts)
 		}
 	}
 }
@@ -41,7 +41,7 @@ func TestOpen_ReportsWhyItFailed(t *testing.T) {
 	opts := Options{Addresses: []string{s.address()}, Username: "ann", Password: "wrong", Name: "tests"}
 	_, err := Open(ctx, opts)
 	if e := wantErr(t, err, ErrUnauthenticated); e.Message != "wrong password" || strings.Contains(err.Error(), "wrong\"") {
-		t.Fatal(e)
+		t.Fatalf("Open() = %v, want the server's message without the password", e)
 	}
 	opts.Password = "right"
 	c, err := Open(ctx, opts)
@@ -78,7 +78,7 @@ func TestOpen_TakesTheFirstAddressThatAnswers(t *testing.T) {
 	c := open(t, s, func(o *Options) { o.Addresses = []string{dead.address(), s.address()} })
 	must(t, c.Ping(context.Background()))
 	if s.requests.Load() != 1 {
-		t.Fatal("the second server was not asked")
+		t.Fatalf("the second server received %d requests, want 1", s.requests.Load())
 	}
 }
 
@@ -104,10 +104,10 @@ func TestOpen_DoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
 	_, err := Open(t.Context(), Options{Addresses: []string{s.address(), silentAddress(t)}, Username: "ann", DialTimeout: 3 * time.Second})
 	wantErr(t, err, ErrUnauthenticated)
 	if errors.Is(err, ErrUnavailable) {
-		t.Errorf("the silent address distracts from the cause: %v", err)
+		t.Errorf("Open() = %v, want only the authentication error and no error from the silent address", err)
 	}
 	if n := logins.Load(); n > 3 { // on a busy machine, the link may redial before Open retires it
-		t.Errorf("%d logins", n)
+		t.Errorf("the client tried to log in %d times, want at most 3", n)
 	}
 }
 
@@ -123,7 +123,8 @@ func TestOpen_AnotherClustersServerIsRefused(t *testing.T) {
 	})
 	first.stop()
 	if err := c.Ping(context.Background()); err == nil || second.requests.Load() != 0 {
-		t.Fatalf("%v; %d requests went to another cluster", err, second.requests.Load())
+		t.Fatalf("Ping() = %v, and the other cluster received %d requests, want an error and no requests",
+			err, second.requests.Load())
 	}
 }
 

@@ -16,16 +16,16 @@ func TestOptions_DocumentedDefaultsAreTheOnesInUse(t *testing.T) {
 	}
 	text := strings.Join(strings.Fields(strings.ReplaceAll(string(source), "//", " ")), " ")
 	for _, want := range []string{
-		fmt.Sprintf("from 1 to %d. All goroutines share them. Default 1", maxConnections),
-		fmt.Sprintf("Timeout limits calls whose context has no deadline. Default %.0f s", defaultTimeout.Seconds()),
-		fmt.Sprintf("DialTimeout limits the time to connect, including the handshake. Default %.0f s", defaultDialTimeout.Seconds()),
-		fmt.Sprintf("Defaults: %d and %d MiB", defaultMaxInFlight, defaultInFlightBytes>>20),
+		fmt.Sprintf("from 1 to %d. The default is 1,", maxConnections),
+		fmt.Sprintf("calls whose context has no deadline. The default is %.0f seconds", defaultTimeout.Seconds()),
+		fmt.Sprintf("including the handshake. The default is %.0f seconds", defaultDialTimeout.Seconds()),
+		fmt.Sprintf("The defaults are %d requests and %d MiB", defaultMaxInFlight, defaultInFlightBytes>>20),
 	} {
 		if !strings.Contains(text, want) {
-			t.Errorf("the comments of Options do not say %q", want)
+			t.Errorf("the comments in options.go do not contain %q", want)
 		}
 	}
 	if o, err := (Options{Addresses: []string{"127.0.0.1:1"}}).withDefaults(); err != nil || o.Connections != 1 {
-		t.Errorf("without a number of connections: %d, %v", o.Connections, err)
+		t.Errorf("withDefaults() set Connections = %d, error %v, want 1 and no error", o.Connections, err)
 	}
 }

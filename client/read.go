@@ -19,7 +19,7 @@ const (
 
 // errUnexpectedReply is the reason for closing a connection on which the server has sent a reply
 // that matches no outstanding request.
-var errUnexpectedReply = errors.New("the server answered an unknown request, or answered one twice")
+var errUnexpectedReply = errors.New("the server replied to an unknown request, or replied to a request twice")
 
 // reader holds the state of a connection's reader goroutine.
 type reader struct {

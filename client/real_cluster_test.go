@@ -29,9 +29,10 @@ func TestRealCluster_ServesTheClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startCluster(t, 3)
-		bubble.Step(t, "answers every call", func(t *testing.T) { answersEveryCall(t, cluster, nil) })
+		bubble.Step(t, "serves every kind of call", func(t *testing.T) { answersEveryCall(t, cluster, nil) })
 		bubble.Step(t, "publishes its first message to all nodes", func(t *testing.T) { publishesToAll(t, cluster) })
-		bubble.Step(t, "counts once over a rolling restart", func(t *testing.T) { countsOnce(t, cluster) })
+		bubble.Step(t, "applies each write once during a rolling restart",
+			func(t *testing.T) { countsOnce(t, cluster) })
 	})
 }
 
@@ -53,7 +54,8 @@ func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
 		must(t, c.Close())
 	}
 	if reached < clients-2 { // on a busy machine, a node may reply too late
-		t.Errorf("the first message of %d of %d clients has reached all subscribers", reached, clients)
+		t.Errorf("the first message of %d of %d clients reached all subscribers, want at least %d",
+			reached, clients, clients-2)
 	}
 }
 
@@ -118,7 +120,7 @@ func answersEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Co
 	slices.Sort(seen)
 	seen = slices.Compact(seen) // a leader change can cause duplicates; see Scan
 	if want := slices.Sorted(slices.Values(keys)); !slices.Equal(seen, want) {
-		t.Fatalf("a scan found %d of %d", len(seen), len(want))
+		t.Fatalf("Scan() yielded %d distinct keys, want the %d keys that were written", len(seen), len(want))
 	}
 	if n, err := c.Count(ctx); n != 300 || err != nil {
 		t.Fatalf("Count() = %d, %v, want 300", n, err)
@@ -147,7 +149,7 @@ func transacted(c *Client, key string, n int64) (int64, error) {
 	var length *Later[int64]
 	err := c.Transact(context.Background(), func(tx *Txn) error {
 		if before, err := tx.List(key).Len(context.Background()); err != nil || before != n-1 {
-			return fmt.Errorf("the length was %d before: %w", before, err)
+			return fmt.Errorf("the list had an unexpected length of %d: %w", before, err)
 		}
 		length = tx.List(key).PushRight(fmt.Sprint(n))
 		return nil
@@ -178,27 +180,27 @@ func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
 				default:
 				}
 				if got, err := c.Increment(context.Background(), key, 1); got != n || err != nil {
-					t.Errorf("%s: %d %v, want %d", key, got, err, n)
+					t.Errorf("Increment(%s) = %d, %v, want %d", key, got, err, n)
 					return
 				}
 				var b Batch
 				b.Increment(beside, 1)
 				results, err := c.Batch(context.Background(), &b)
 				if err != nil || results[0].Int != n {
-					t.Errorf("%s: %+v %v, want %d", beside, results, err, n)
+					t.Errorf("Batch() incrementing %s = %+v, %v, want %d", beside, results, err, n)
 					return
 				}
 				if got, err := c.Hash(fmt.Sprint("hash-", w)).Increment(context.Background(), "n", 1); got != n || err != nil {
-					t.Errorf("hash-%d: %d %v, want %d", w, got, err, n)
+					t.Errorf("Hash(hash-%d).Increment() = %d, %v, want %d", w, got, err, n)
 					return
 				}
 				if got, err := transacted(c, fmt.Sprint("list-", w), n); got != n || err != nil {
-					t.Errorf("list-%d: %d %v, want %d", w, got, err, n)
+					t.Errorf("transaction on list-%d returned the length %d, %v, want %d", w, got, err, n)
 					return
 				}
 				// The client must see its own writes, whichever replica serves the read.
 				if v, err := c.Get(context.Background(), key, WithConsistency(SessionReads)); string(v) != fmt.Sprint(n) || err != nil {
-					t.Errorf("%s: read %q %v, want %d", key, v, err, n)
+					t.Errorf("session read of %s = %q, %v, want %d", key, v, err, n)
 					return
 				}
 				done.Add(1)

@@ -91,7 +91,8 @@ func TestRealServer_KeepsWhatItAcknowledgedOverARestart(t *testing.T) {
 	n, err := c.Increment(context.Background(), "n", 0)
 	must(t, err)
 	if n < acknowledged.Load() || n > acknowledged.Load()+unknown.Load() {
-		t.Fatalf("the counter is %d after %d acknowledged and %d unknown increments", n, acknowledged.Load(), unknown.Load())
+		t.Fatalf("counter = %d, want the %d acknowledged increments plus at most %d with an unknown outcome",
+			n, acknowledged.Load(), unknown.Load())
 	}
 }
 
@@ -181,7 +182,7 @@ func TestRealServer_ServesManyGoroutines(t *testing.T) {
 					t.Error(err)
 				}
 				if got, err := c.Get(context.Background(), key); err != nil || string(got) != want {
-					t.Errorf("%q, want %q, %v", got, want, err)
+					t.Errorf("Get(%s) = %q, %v, want %q", key, got, err, want)
 				}
 			}
 		})
@@ -232,7 +233,7 @@ func TestRealServer_AppliesOnceWhatIsRepeated(t *testing.T) {
 			var b Batch
 			for i := range int64(60) {
 				if n, err := c.Increment(context.Background(), key, 1); n != 3*i+1 || err != nil {
-					t.Errorf("%d %v, want %d", n, err, 3*i+1)
+					t.Errorf("Increment() = %d, %v, want %d", n, err, 3*i+1)
 					return
 				}
 				b.Reset()
@@ -241,7 +242,7 @@ func TestRealServer_AppliesOnceWhatIsRepeated(t *testing.T) {
 				b.Increment(key, 1)
 				results, err := c.Batch(context.Background(), &b)
 				if err != nil || results[2].Int != 3*i+3 || results[1].Err() != nil {
-					t.Errorf("%+v %v, want %d", results, err, 3*i+3)
+					t.Errorf("Batch() = %+v, %v, want a successful Put and the sum %d", results, err, 3*i+3)
 					return
 				}
 			}
@@ -249,7 +250,7 @@ func TestRealServer_AppliesOnceWhatIsRepeated(t *testing.T) {
 	}
 	wg.Wait()
 	if n := dials.Load(); n < 10 {
-		t.Errorf("%d connections: nothing was lost", n)
+		t.Errorf("the client dialed %d connections, want at least 10 so that replies are lost", n)
 	}
 }
 
@@ -273,7 +274,7 @@ func TestBatch_RestoresValuesOfAllTypes(t *testing.T) {
 	must(t, err)
 	for i, want := range []error{nil, ErrAlreadyExists, ErrInvalidArgument, nil} {
 		if got := results[i].Err(); !errors.Is(got, want) {
-			t.Errorf("write %d: %v, want %v", i, got, want)
+			t.Errorf("error of write %d = %v, want %v", i, got, want)
 		}
 	}
 	if value, err := c.Hash("copy").Get(ctx, "field"); err != nil || string(value) != "value" {

@@ -28,22 +28,22 @@ func TestRefusals_InTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
 		body            string
 		want            wire.Status
 	}{
-		"a refused command":             {wire.OpCommand, false, "-TRYAGAIN later\r\n", wire.OK},
-		"the same after a lost reply":   {wire.OpCommand, true, "-TRYAGAIN later\r\n", wire.UnknownOutcome},
-		"an error that the data causes": {wire.OpCommand, true, "-BUSYGROUP it exists\r\n", wire.OK},
-		"a refused item":                {wire.OpWriteBatch, false, batch(wire.OK, wire.NoSpace), wire.OK},
-		"an item after a lost reply":    {wire.OpWriteBatch, true, batch(wire.OK, wire.NoSpace), wire.UnknownOutcome},
-		"an expired session":            {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.SessionExpired), wire.SessionExpired},
-		"expired in one partition":      {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
+		"a rejected command":          {wire.OpCommand, false, "-TRYAGAIN later\r\n", wire.OK},
+		"rejected after a lost reply": {wire.OpCommand, true, "-TRYAGAIN later\r\n", wire.UnknownOutcome},
+		"an error caused by the data": {wire.OpCommand, true, "-BUSYGROUP it exists\r\n", wire.OK},
+		"a rejected item":             {wire.OpWriteBatch, false, batch(wire.OK, wire.NoSpace), wire.OK},
+		"an item after a lost reply":  {wire.OpWriteBatch, true, batch(wire.OK, wire.NoSpace), wire.UnknownOutcome},
+		"an expired session":          {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.SessionExpired), wire.SessionExpired},
+		"expired in one partition":    {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
 	} {
 		db := new(Client) // a client without routes, as for a standalone server
 		cl := &call{dst: []byte(c.body), session: &session{conn: new(conn)}}
 		cl.req.Op = c.op
 		cl.try = retry.State{Outcome: retry.Replied, MayHaveExecuted: c.mayHaveExecuted}
 		if ok := db.succeeded(cl); ok != (c.want == wire.OK) || cl.try.Status != c.want {
-			t.Errorf("%s: %v, want %v", name, cl.try.Status, c.want)
+			t.Errorf("%s: status = %v, want %v", name, cl.try.Status, c.want)
 		} else if !ok && !errors.Is(db.failure(cl, nil), ErrUnknownOutcome) {
-			t.Errorf("%s: without another attempt the error is %v", name, db.failure(cl, nil))
+			t.Errorf("%s: failure() = %v, want ErrUnknownOutcome", name, db.failure(cl, nil))
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (r *reply) malformed() {
 	if r.err == nil {
 		r.err = &Error{
 			Status:  statusProtocolError,
-			Message: "the reply has another form than that of this command",
+			Message: "the reply does not have the format expected for this command",
 		}
 	}
 }

@@ -126,7 +126,7 @@ func (c *Client) renewSession(cl *call, noSession bool) {
 }
 
 // errPin is the error for a scan that has lost the only connection on which its cursor is valid.
-var errPin = errors.New("the scan has lost the connection on which its cursor is valid")
+var errPin = errors.New("the scan lost the connection on which its cursor is valid")
 
 var errClock = errors.New("the server's clock has jumped")
 
@@ -210,7 +210,7 @@ func (cl *call) notConnected(cause, dialErr error, clustered bool) *Error {
 		e.Status = statusCanceled
 	}
 	if to := cl.destination(); clustered && to >= 0 && cl.target == nil {
-		e.Message = fmt.Sprintf("not connected to a leader of partition %d, which may have no majority", to)
+		e.Message = fmt.Sprintf("not connected to a leader of partition %d, which may have lost its majority", to)
 	}
 	if dialErr != nil {
 		e.Message = cmp.Or(e.Message, "not connected") + ": " + dialErr.Error()

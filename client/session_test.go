@@ -84,7 +84,7 @@ func TestSession_WriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) 
 		time.Sleep(500 * time.Millisecond)
 		fc.failOver(1)
 		if n := <-result; n != 1 {
-			t.Error(n)
+			t.Errorf("Increment() across the failover = %d, want 1", n)
 		}
 	})
 }
@@ -134,7 +134,8 @@ func TestSession_RefusalAfterALostReplyDoesNotMakeTheOutcomeKnown(t *testing.T) 
 			wantErr(t, err, ErrUnknownOutcome)
 			text := err.Error()
 			if !strings.Contains(text, "may or may not have taken effect") || strings.Contains(text, "refused") {
-				t.Errorf("the error after %v is %q, want an unknown outcome that mentions no refusal", status, text)
+				t.Errorf("the error after %v is %q, want an unknown outcome that does not mention the rejection",
+					status, text)
 			}
 		})
 	}
@@ -166,7 +167,8 @@ func TestDo_AnErrorOfOneAttemptIsUnknownAfterALostReply(t *testing.T) {
 				_, err := c.DoRaw(context.Background(), [][]byte{[]byte("FCALL"), []byte("f")}, false, 2)
 				if unknown := lost && flags != 0; errors.Is(err, ErrUnknownOutcome) != unknown ||
 					(!unknown && err != nil) {
-					t.Errorf("lost %v, flags %v: %v", lost, flags, err)
+					t.Errorf("DoRaw() with lost = %v and flags %v returned %v, want ErrUnknownOutcome: %v",
+						lost, flags, err, unknown)
 				}
 			}
 		}
@@ -186,7 +188,9 @@ func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing
 			}
 			attempts++
 			if r.Sequence != attempts || r.Acknowledged != attempts-1 || time.Since(began) > timeout*19/20 {
-				t.Errorf("attempt %d after %v: number %d, acknowledged %d", attempts, time.Since(began), r.Sequence, r.Acknowledged)
+				t.Errorf("attempt %d after %v has sequence %d and acknowledges %d, want a new sequence, "+
+					"all earlier ones acknowledged, and time to spare",
+					attempts, time.Since(began), r.Sequence, r.Acknowledged)
 			}
 			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 0, "no room")
 			return true
@@ -195,7 +199,7 @@ func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing
 		defer cancel()
 		_, err := c.Increment(ctx, "k", 1)
 		if wantErr(t, err, ErrBusy); attempts < 10 {
-			t.Errorf("%d attempts", attempts)
+			t.Errorf("the client made %d attempts, want at least 10", attempts)
 		}
 	})
 }
@@ -230,7 +234,7 @@ func TestSession_UnknownOutcomeFromTheServerIsRepeatedUnderTheSession(t *testing
 		_, err := c.Increment(context.Background(), "k", 1)
 		wantErr(t, err, ErrUnknownOutcome)
 		if answers != -100+1+retry.MaxUnknownOutcomes {
-			t.Errorf("%d answers", answers+100)
+			t.Errorf("the client made %d attempts, want %d", answers+100, 1+retry.MaxUnknownOutcomes)
 		}
 	})
 }
@@ -326,7 +330,8 @@ func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 		}
 		born := time.UnixMilli(int64(binary.BigEndian.Uint64(requests[0].Session[:])))
 		if off := time.Now().Add(ahead).Sub(born); off < -time.Second || off > time.Second || len(requests) != 6 {
-			t.Errorf("%d requests, the session's time is %v off", len(requests), off)
+			t.Errorf("got %d requests in a session whose timestamp is off by %v, want 6 requests and at most 1s",
+				len(requests), off)
 		}
 	})
 }
@@ -342,13 +347,13 @@ func TestSessions_Rotate(t *testing.T) {
 				ids[r.Session]++
 				born := time.UnixMilli(int64(binary.BigEndian.Uint64(r.Session[:])))
 				if age := time.Since(born); age > retry.DefaultAges().Use+time.Second {
-					t.Errorf("a write joined a session of %v", age)
+					t.Errorf("a write used a session that is %v old, want at most %v", age, retry.DefaultAges().Use)
 				}
 			}
 			time.Sleep(10 * time.Second)
 		}
 		if len(ids) != 4 {
-			t.Errorf("%d sessions in 10 minutes", len(ids))
+			t.Errorf("the client used %d sessions in 10 minutes, want 4", len(ids))
 		}
 		time.Sleep(24 * time.Hour)
 		_, err := c.Put(context.Background(), "k", nil)
@@ -377,12 +382,13 @@ func TestSession_StuckWriteDoesNotStopTheOthers(t *testing.T) {
 		for id, acked := range fc.acked {
 			for w := range fc.writes {
 				if w.session == id && w.sequence > acked+retry.Window+1 {
-					t.Errorf("write %d with %d acknowledged", w.sequence, acked)
+					t.Errorf("write %d was sent with only %d acknowledged, want it within the session's window",
+						w.sequence, acked)
 				}
 			}
 		}
 		if len(fc.acked) != 2 { // the second session has no stuck write, so it never fills up
-			t.Errorf("%d sessions", len(fc.acked))
+			t.Errorf("the client used %d sessions, want 2", len(fc.acked))
 		}
 	})
 }
@@ -415,15 +421,15 @@ func TestSession_WriteOfACallerWhoLeftIsAcknowledgedOnlyWhenItIsAnswered(t *test
 			return seen()[0].Acknowledged
 		}
 		if n := last(); n != 0 {
-			t.Errorf("%d acknowledged while the write is under way", n)
+			t.Errorf("Acknowledged = %d while the abandoned write is in flight, want 0", n)
 		}
 		if n := last(); n != 0 {
-			t.Errorf("%d acknowledged while the write is under way", n)
+			t.Errorf("Acknowledged = %d while the abandoned write is still in flight, want 0", n)
 		}
 		reply()
 		synctest.Wait()
 		if n := last(); n != 3 {
-			t.Errorf("%d acknowledged, want 3", n)
+			t.Errorf("Acknowledged = %d after the late reply, want 3", n)
 		}
 	})
 }
@@ -445,7 +451,7 @@ func TestSession_WriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testi
 		synctest.Wait()
 		cn.mu.Lock()
 		if s.Acked() != 1 {
-			t.Errorf("%d acknowledged", s.Acked())
+			t.Errorf("Acked() = %d after the connection was closed, want 1", s.Acked())
 		}
 		cn.mu.Unlock()
 	})
@@ -462,7 +468,7 @@ func TestSession_ServerWithoutSessionsGetsNone(t *testing.T) {
 		_, err := c.Put(context.Background(), "k", nil)
 		must(t, err)
 		if n := len(seen()); n != 0 {
-			t.Errorf("%d writes with a session", n)
+			t.Errorf("%d writes carried a session, want 0", n)
 		}
 		loseReplies(fc, wire.OpPut, 1)
 		_, err = c.Put(context.Background(), "k", nil)
@@ -485,7 +491,7 @@ func TestSession_LostWriteIsNotRepeatedToAServerWithoutSessions(t *testing.T) {
 		_, err := c.Increment(context.Background(), "k", 1)
 		wantErr(t, err, ErrUnknownOutcome)
 		if n := len(fc.executed()); n != 1 {
-			t.Errorf("executed %d times", n)
+			t.Errorf("the write was executed %d times, want 1", n)
 		}
 	})
 }
@@ -499,7 +505,7 @@ func TestSession_LargeWritesCarryTheSessionToo(t *testing.T) {
 		_, err = c.Put(context.Background(), fc.keyIn(1), make([]byte, 5*largeFrame))
 		must(t, err)
 		if r := seen(); len(r) != 1 || r[0].Sequence == 0 {
-			t.Errorf("%d requests with a session", len(r))
+			t.Errorf("%d requests carried a session, want 1 with a nonzero sequence number", len(r))
 		}
 	})
 }
@@ -512,7 +518,7 @@ func TestSession_WritesWithSessionsAllocateNothing(t *testing.T) {
 	}
 	s.on(func(fs *fakeSession, r *wire.Request) bool {
 		if r.Flags&wire.FlagSession == 0 {
-			t.Error("no session")
+			t.Error("the server got a write without a session, want one with a session")
 		}
 		fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, nil)
 		return true
@@ -525,7 +531,7 @@ func TestSession_WritesWithSessionsAllocateNothing(t *testing.T) {
 	} {
 		call()
 		if n := testing.AllocsPerRun(500, call); n > 0 {
-			t.Errorf("%s: %v allocations", name, n)
+			t.Errorf("%s made %v allocations, want 0", name, n)
 		}
 	}
 }

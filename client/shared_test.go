@@ -50,7 +50,7 @@ func TestSharedContext_EndOfASharedContextEndsItsCallsAndNoOthers(t *testing.T) 
 			// Give the sweeper time to run. It must keep watching a context that is in use.
 			time.Sleep(time.Second / 2)
 			if watchedContext(c) != shared.Done() {
-				t.Fatal("the context is not watched")
+				t.Fatal("the connection is not watching the shared context")
 			}
 			known := ErrTimeout
 			if cause == context.Canceled {
@@ -60,11 +60,14 @@ func TestSharedContext_EndOfASharedContextEndsItsCallsAndNoOthers(t *testing.T) 
 			<-shared.Done()
 			synctest.Wait()
 			if len(inWindow) != sent || len(waiting) != unsent || len(others) != 0 {
-				t.Fatalf("%d sent calls, %d waiting ones and %d others have ended", len(inWindow), len(waiting), len(others))
+				t.Fatalf("finished calls: %d sent, %d queued, %d with another context; want %d, %d, 0",
+					len(inWindow), len(waiting), len(others), sent, unsent)
 			}
 			for range sent {
 				if err := <-inWindow; !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, cause) {
-					t.Errorf("a write that was sent: %v", err)
+					t.Errorf("Put() that was already sent returned %v, want "+
+						"ErrUnknownOutcome wrapping %v",
+						err, cause)
 				}
 			}
 			for range unsent {
@@ -88,11 +91,11 @@ func TestSharedContext_IsWatchedOnlyWhileCallsUseIt(t *testing.T) {
 				must(t, err)
 			}
 			if watchedContext(c) != ctx.Done() {
-				t.Error("the context is not watched")
+				t.Error("the connection is not watching the shared context")
 			}
 			time.Sleep(2 * maxTick)
 			if watchedContext(c) != nil {
-				t.Error("the connection keeps a context that no call uses")
+				t.Error("the connection is still watching a context that no call uses")
 			}
 		}
 	})

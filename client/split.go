@@ -158,7 +158,7 @@ func (b *batchRun) do(ctx context.Context) ([]Result, error) {
 		}
 		for _, i := range moved {
 			b.fail(i, &Error{Op: b.op.Name(), Status: statusUnavailable, Cause: ctx.Err(),
-				Message: "the leader of the key's partition is not known"})
+				Message: "the leader of the key's partition is unknown"})
 		}
 	}
 	return b.outcome()

@@ -46,7 +46,8 @@ func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 		}
 		for i, r := range results[:100] {
 			if r.Version == 0 || r.Err() != nil || (i%2 == 1 && r.Int != int64(i)) {
-				t.Errorf("result %d of Batch() is %+v, want success with a version, and the sum of an increment", i, r)
+				t.Errorf("Batch() result %d = %+v, want success with a version and, for an "+
+					"increment, the new value", i, r)
 			}
 		}
 		wantErr(t, results[100].Err(), ErrNotFound)
@@ -59,12 +60,13 @@ func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 				want = fmt.Sprint(i)
 			}
 			if string(r.Value) != want || !r.Found() {
-				t.Errorf("result %d of GetBatch() is %+v, want %q", i, r, want)
+				t.Errorf("GetBatch() result %d = %+v, want value %q", i, r, want)
 			}
 		}
 		wantErr(t, results[100].Err(), ErrNotFound)
 		if frames[wire.OpWriteBatch] != 8 || frames[wire.OpGetBatch] != 3 || fc.refusals() != 0 {
-			t.Errorf("%v, %d refusals", frames, fc.refusals())
+			t.Errorf("requests by op = %v with %d rejected, want 8 write batches, 3 read batches and no rejections",
+				frames, fc.refusals())
 		}
 	})
 }
@@ -89,12 +91,13 @@ func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 			results, err := c.GetBatchInto(ctx, keys, &buf)
 			must(t, err)
 			if len(results) != len(keys) {
-				t.Fatalf("%d results for %d keys", len(results), len(keys))
+				t.Fatalf("GetBatchInto() returned %d results, want %d", len(results), len(keys))
 			}
 			for i, r := range results {
 				if found := keys[i] != "absent"; r.Found() != found || (found && string(r.Value) != keys[i]) ||
 					(!found && r.Value != nil) {
-					t.Errorf("the result for %s is %+v, want the key as its value unless it is absent", keys[i], r)
+					t.Errorf("result for key %s = %+v, want a value equal to the key, or not found "+
+						"for the absent key", keys[i], r)
 				}
 			}
 			return results
@@ -111,7 +114,7 @@ func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 		result := &first[0]
 		value := &first[0].Value[0]
 		if second := read(keys[0]); &second[0] != result || &second[0].Value[0] != value {
-			t.Error("the same read got new memory")
+			t.Error("repeating the read allocated new memory, want the buffer to be reused")
 		}
 	})
 }
@@ -135,7 +138,7 @@ func TestBatch_ItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
 		must(t, err)
 		for i, r := range results {
 			if r.Int != 1 {
-				t.Errorf("result %d of Batch() is %+v, want the sum 1", i, r)
+				t.Errorf("Batch() result %d = %+v, want counter value 1", i, r)
 			}
 		}
 		fc.lead(0, 1)
@@ -145,12 +148,12 @@ func TestBatch_ItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
 		must(t, err)
 		for i, r := range got {
 			if string(r.Value) != "1" {
-				t.Errorf("result %d of GetBatch() is %+v, want the value 1", i, r)
+				t.Errorf("GetBatch() result %d = %+v, want value 1", i, r)
 			}
 		}
 		for _, line := range fc.executed() {
 			if n := len(line); n == 0 {
-				t.Error(line)
+				t.Errorf("request log entry = %q, want a non-empty line", line)
 			}
 		}
 	})
@@ -179,7 +182,7 @@ func TestBatch_WaitsForTheNewLeaderOfAPart(t *testing.T) {
 				must(t, err)
 				for i, r := range results {
 					if r.Int != 1 {
-						t.Errorf("result %d of Batch() is %+v, want the sum 1", i, r)
+						t.Errorf("Batch() result %d = %+v, want counter value 1", i, r)
 					}
 				}
 			})
@@ -191,7 +194,7 @@ func TestBatch_WaitsForTheNewLeaderOfAPart(t *testing.T) {
 			fc.failOver(1)
 			wg.Wait()
 			if took := time.Since(began); took > 1300*time.Millisecond {
-				t.Errorf("took %v", took)
+				t.Errorf("the batches took %v, want at most 1.3s", took)
 			}
 		})
 	}
@@ -212,11 +215,11 @@ func TestBatch_ResultsShowWhichPartFailed(t *testing.T) {
 		results, err := c.Batch(ctx, &b)
 		e := wantErr(t, err, ErrUnknownOutcome)
 		if len(results) != 3 || results[0].Err() != nil || results[2].Err() != nil {
-			t.Fatalf("Batch() = %+v, want 3 results of which the first and the last succeeded", results)
+			t.Fatalf("Batch() = %+v, want 3 results with the first and last successful", results)
 		}
 		wantErr(t, results[1].Err(), ErrUnavailable)
 		if !errors.Is(e, ErrUnavailable) { // the underlying cause
-			t.Error(e)
+			t.Errorf("Batch() error = %v, want it to wrap ErrUnavailable", e)
 		}
 		// If none of the writes was executed, the outcome is known and the error is plain
 		// ErrUnavailable.
@@ -234,7 +237,7 @@ func TestBatch_ResultsShowWhichPartFailed(t *testing.T) {
 		results, err = c.GetBatch(ctx, []string{fc.keyIn(0), fc.keyIn(1), fc.keyIn(2)})
 		wantErr(t, err, ErrUnavailable)
 		if len(results) != 3 || results[0].Err() != nil || results[1].Err() == nil {
-			t.Errorf("the batch returned %+v, want 3 results of which the first succeeded and the second failed",
+			t.Errorf("GetBatch() = %+v, want 3 results with the first successful and the second failed",
 				results)
 		}
 	})
@@ -274,11 +277,11 @@ func TestScan_WalksAllPartitions(t *testing.T) {
 			slices.Sort(got)
 			sorted := slices.Sorted(slices.Values(want))
 			if !slices.Equal(got, sorted) {
-				t.Errorf("%d keys, want %d", len(got), len(sorted))
+				t.Errorf("Scan() returned the wrong set of keys: got %d keys, want %d", len(got), len(sorted))
 			}
 		}
 		if n := fc.refusals(); n != 0 {
-			t.Errorf("%d refusals", n)
+			t.Errorf("nodes rejected %d requests, want 0", n)
 		}
 	})
 }
@@ -307,7 +310,7 @@ func TestScan_KeepsToOneOfSeveralConnections(t *testing.T) {
 				n++
 			}
 			if n != 100 {
-				t.Fatalf("%d entries", n)
+				t.Fatalf("Scan() returned %d entries, want 100", n)
 			}
 		}
 	}, func(o *Options) { o.Connections = 4 })
@@ -321,7 +324,7 @@ func TestScan_StartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
 		"connection is lost": func(fc *fakeCluster, node int) { fc.nodes[node].dropConnections(); synctest.Wait() },
 		"node dies":          func(fc *fakeCluster, node int) { fc.kill(node); fc.failOver(node) },
 		"node hangs":         func(fc *fakeCluster, node int) { fc.hang(node); fc.failOver(node) },
-		"leader goes unknown": func(fc *fakeCluster, node int) {
+		"leader becomes unknown": func(fc *fakeCluster, node int) {
 			fc.lead(-1, node)
 			time.AfterFunc(time.Second, func() { fc.lead(2, node) })
 		},
@@ -347,7 +350,8 @@ func TestScan_StartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
 					}
 				}
 				if len(want) != 0 || seen > 120+20 {
-					t.Errorf("%d keys were missed, %d seen", len(want), seen)
+					t.Errorf("Scan() missed %d keys and returned %d entries, want none missed and at "+
+						"most 140 entries", len(want), seen)
 				}
 			})
 		})
@@ -373,7 +377,8 @@ func TestScan_LimitsItsRestarts(t *testing.T) {
 			last = err
 		}
 		if last == nil || pages > 3*(maxRestarts+3) {
-			t.Errorf("%v after %d entries", last, pages)
+			t.Errorf("Scan() ended with error %v after %d entries, want an error within %d restarts",
+				last, pages, maxRestarts)
 		}
 	})
 }

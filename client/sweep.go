@@ -217,13 +217,13 @@ func (cn *conn) checkSilence(tick time.Duration) {
 	case before < probeAfter && cn.silentFor >= probeAfter:
 		cn.sendProbe()
 	case cn.silentFor >= 2*probeAfter:
-		cn.fail(fmt.Errorf("the server has not answered for %v", 2*probeAfter))
+		cn.fail(fmt.Errorf("the server has not responded for %v", 2*probeAfter))
 	}
 }
 
 // errSilent is the error for an attempt that was abandoned because its node is silent and another
 // node now leads the partition.
-var errSilent = errors.New("the node does not answer, and another node leads the partition now")
+var errSilent = errors.New("the node is not responding, and the partition now has a different leader")
 
 // hasOtherNode reports whether a different node could execute a call that is waiting on the silent
 // connection cn.

@@ -23,12 +23,12 @@ func TestProbe_IsNotSentAgainWhileItsReplyIsBeingDelivered(t *testing.T) {
 	answered := claimAll()
 	cn.sendProbe()
 	if len(claimAll()) > 0 {
-		t.Fatal("the probe was sent again before its completion")
+		t.Fatal("the probe was resent before its previous completion was delivered")
 	}
 	wake(answered)
 	cn.sendProbe()
 	if len(claimAll()) != 1 {
-		t.Error("the probe was not sent again after its completion")
+		t.Error("the probe was not resent after its previous completion was delivered")
 	}
 }
 

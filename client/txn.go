@@ -80,7 +80,7 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 			return tx.annotate(&Error{
 				Status:  statusTimeout,
 				Cause:   ctx.Err(),
-				Message: "other clients keep changing the keys",
+				Message: "the transaction kept conflicting with writes from other clients",
 			})
 		}
 	}
@@ -221,7 +221,8 @@ func (tx *Txn) mayRead(key string) error {
 	if tx == nil || !tx.keyState(key).written {
 		return nil
 	}
-	return invalidArgument(txnName, key, "the transaction has already written this key: read first, then write")
+	return invalidArgument(txnName, key, "cannot read a key that the transaction has already written: read "+
+		"it before writing it")
 }
 
 // A Later holds the result of a write that was queued in a transaction. The result becomes

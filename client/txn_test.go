@@ -92,10 +92,10 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 				return fn(tx)
 			})
 			if !errors.Is(err, want) {
-				t.Errorf("got %v, want %v", err, want)
+				t.Errorf("Transact() = %v, want %v", err, want)
 			}
 			if e := new(Error); want == ErrVersionMismatch && (!errors.As(err, &e) || e.Version != version) {
-				t.Errorf("the error has version %d, want %d", e.Version, version)
+				t.Errorf("Error.Version = %d, want %d", e.Version, version)
 			}
 		}
 		_, err = c.Get(ctx, "{a}new")
@@ -149,7 +149,7 @@ func TestTransactions_AreSerializable(t *testing.T) {
 				sum += n
 			}
 			if sum != accounts*100 {
-				return fmt.Errorf("the sum is %d", sum)
+				return fmt.Errorf("balances add up to %d, want the initial total", sum)
 			}
 			return nil
 		}

@@ -63,7 +63,7 @@ func ParseURL(text string) (Options, error) {
 	name, rest, _ := strings.Cut(text, "://")
 	scheme, ok := schemes[name]
 	if !ok {
-		return o, errURL("it does not begin with vega://, redis:// or rediss://")
+		return o, errURL("it must begin with vega://, redis:// or rediss://")
 	}
 	authority := rest
 	path := ""
@@ -72,8 +72,8 @@ func ParseURL(text string) (Options, error) {
 		path = rest[end:]
 	}
 	if strings.Contains(path, "@") { // the authority was cut off in the middle of the password
-		return o, errURL("write the characters / ? # in the user name and " +
-			"the password as %%2F %%3F %%23, and @ in parameters as %%40")
+		return o, errURL("encode the characters / ? # in the user name and password as %%2F %%3F %%23, and " +
+			"@ in parameters as %%40")
 	}
 	if at := strings.LastIndexByte(authority, '@'); at >= 0 {
 		if err := o.setUser(authority[:at]); err != nil {
@@ -87,12 +87,12 @@ func ParseURL(text string) (Options, error) {
 	path, parameters, _ := strings.Cut(path, "?")
 	if number := strings.TrimPrefix(path, "/"); number != "" {
 		if err := o.setDatabase(number); err != nil {
-			return o, errURL("behind the host: %w; parameters begin with ?", err)
+			return o, errURL("invalid path: %w, and parameters must follow a ?", err)
 		}
 	}
 	values, err := url.ParseQuery(parameters)
 	if err != nil {
-		return o, errURL("the parameters are not written as in a URL")
+		return o, errURL("the query string is malformed")
 	}
 	return o, o.setParameters(values, scheme.tls)
 }
@@ -107,7 +107,7 @@ func (o *Options) setUser(info string) error {
 	o.Username, err1 = url.PathUnescape(user)
 	o.Password, err2 = url.PathUnescape(password)
 	if err1 != nil || err2 != nil {
-		return errURL("write the character %% in the user name and the password as %%25")
+		return errURL("encode the character %% in the user name and password as %%25")
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (o *Options) setAddresses(list, defaultPort string) error {
 		if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" {
 			// Do not include the address in the error. If the URL has no host, it could be the
 			// password.
-			return errURL("address %d is not HOST or HOST:PORT", i+1)
+			return errURL("address %d is not of the form HOST or HOST:PORT", i+1)
 		}
 		o.Addresses = append(o.Addresses, address)
 	}
@@ -131,7 +131,7 @@ func (o *Options) setAddresses(list, defaultPort string) error {
 func (o *Options) setDatabase(number string) error {
 	n, err := strconv.ParseUint(number, 10, 8)
 	if err != nil || n >= database.Count {
-		return fmt.Errorf("a database is a number from 0 to %d", database.Count-1)
+		return fmt.Errorf("the database must be a number from 0 to %d", database.Count-1)
 	}
 	o.Database = int(n)
 	return nil
@@ -170,14 +170,14 @@ func (o *Options) setParameters(values url.Values, wantsTLS bool) error {
 	secure := urlTLS{wanted: wantsTLS}
 	for name, list := range values {
 		if len(list) > 1 {
-			return errURL("the parameter %q is there twice", name)
+			return errURL("parameter %q is given twice", name)
 		}
 		err := o.set(name, list[0], &secure)
 		if err == errUnknownParameter {
 			return errURL("%v %q", err, name)
 		}
 		if err != nil {
-			return errURL("the parameter %s: %w", name, err)
+			return errURL("parameter %s: %w", name, err)
 		}
 	}
 	var err error
@@ -206,7 +206,7 @@ func (u *urlTLS) set(name, value string) (err error) {
 		}
 		u.settings.RootCAs = x509.NewCertPool()
 		if !u.settings.RootCAs.AppendCertsFromPEM(certificates) {
-			return errors.New("the file has no certificate")
+			return errors.New("the file contains no PEM certificate")
 		}
 	case "tls_cert":
 		u.cert = value
@@ -228,11 +228,11 @@ func (u *urlTLS) config() (*tls.Config, error) {
 	case !u.wanted:
 		return nil, nil
 	case u.off:
-		return nil, errURL("tls=false contradicts the scheme or the other parameters of TLS")
+		return nil, errURL("tls=false contradicts the scheme or the other TLS parameters")
 	case u.cert != "" || u.key != "":
 		pair, err := tls.LoadX509KeyPair(u.cert, u.key)
 		if err != nil {
-			return nil, errURL("the parameters tls_cert and tls_key: %w", err)
+			return nil, errURL("loading tls_cert and tls_key: %w", err)
 		}
 		u.settings.Certificates = []tls.Certificate{pair}
 	}

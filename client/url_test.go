@@ -14,14 +14,14 @@ func TestParseURL_ReturnsTheOptions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := strings.Join(o.Addresses, " "); got != "10.0.0.1:8342 db.example:9000 [::1]:8342 [::2]:7" {
-		t.Errorf("addresses: %s", got)
+		t.Errorf("Addresses = %s, want the four addresses from the URL, with 8342 as the default port", got)
 	}
 	if o.Username != "ann" || o.Password != "p@ss/word" || o.Name != "shop" || o.Zone != "a" || o.Connections != 3 || !o.NoSessions ||
 		o.Timeout != 500*time.Millisecond || o.DialTimeout != 2*time.Second || o.MaxInFlight != 10 || o.MaxInFlightBytes != 1000 {
-		t.Errorf("ParseURL() = %+v, want every parameter of the URL", o)
+		t.Errorf("ParseURL() = %+v, want an option set for every URL parameter", o)
 	}
 	if o.TLS == nil || o.TLS.ServerName != "db" || !o.TLS.InsecureSkipVerify {
-		t.Errorf("TLS: %+v", o.TLS)
+		t.Errorf(`TLS = %+v, want ServerName "db" and InsecureSkipVerify`, o.TLS)
 	}
 	if o, err = ParseURL("vega://localhost"); err != nil || o.TLS != nil || o.Username != "" || len(o.Addresses) != 1 {
 		t.Errorf("ParseURL() = %+v, %v, want one address without TLS or a user", o, err)
@@ -38,7 +38,7 @@ func TestParseURL_TakesTheURLsOfRedis(t *testing.T) {
 		o, err := ParseURL(url)
 		got := fmt.Sprintf("%v %d %s:%s %v", o.Addresses, o.Database, o.Username, o.Password, o.TLS != nil)
 		if err != nil || got != want {
-			t.Errorf("%s: %s, %v; want %s", url, got, err, want)
+			t.Errorf("ParseURL(%s) = %s, %v; want %s", url, got, err, want)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func TestParseURL_ErrorsSayWhatIsWrongAndHideThePassword(t *testing.T) {
 	} {
 		_, err := ParseURL(url)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {
-			t.Errorf("%s: %v, want a text with %s", url, err, want)
+			t.Errorf("ParseURL(%s) error = %v, want an error that contains %s and omits the password", url, err, want)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func FuzzParseURL(f *testing.F) {
 		}
 		if o, err := ParseURL(url); err == nil {
 			if _, err := o.withDefaults(); err != nil && o.Connections >= 0 && o.Connections <= maxConnections {
-				t.Errorf("%q is accepted, but %v", url, err)
+				t.Errorf("ParseURL(%q) succeeded, but the options are invalid: %v", url, err)
 			}
 		}
 	})

@@ -394,7 +394,7 @@ func (w *Watcher) Position() string {
 // watch does not include partitions that were split off later. The watcher discovers those from the
 // split records in their parents' changes.
 func (w *Watcher) setPosition(text string) error {
-	invalid := invalidArgument(wire.OpWatch.Name(), w.key, fmt.Sprintf("%q is not a position of this watch", text))
+	invalid := invalidArgument(wire.OpWatch.Name(), w.key, fmt.Sprintf("%q is not a position for this watch", text))
 	if !w.prefix {
 		if w.parts[0].parse(text) != nil {
 			return invalid

@@ -41,7 +41,7 @@ func take(t *testing.T, w *Watcher, n int) (all []string) {
 func expectChanges(t *testing.T, w *Watcher, want ...string) {
 	t.Helper()
 	if got := take(t, w, len(want)); fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("got %q\nwant %q", got, want)
+		t.Errorf("changes = %q, want %q", got, want)
 	}
 }
 
@@ -68,7 +68,7 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	must(t, err)
 	expectChanges(t, w, "modified k 1 was before")
 	if w.Position() != fmt.Sprint(version, "@00000001") {
-		t.Errorf("at %s, the version is %d", w.Position(), version)
+		t.Errorf("Position() = %s, want the position of version %d", w.Position(), version)
 	}
 	expectChanges(t, w, "modified k 2 was 1", "deleted k  was 2")
 	w, err = c.Watch(ctx, "k", After(w.Position()))
@@ -122,7 +122,8 @@ func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 				for change, err := range w.Changes(t.Context()) {
 					must(t, err)
 					if string(change.Previous.Value) != last[change.Key] {
-						t.Errorf("%s: %s after %s", change.Key, change.Value, last[change.Key])
+						t.Errorf("key %s changed to %s with previous value %q, want previous value %q",
+							change.Key, change.Value, change.Previous.Value, last[change.Key])
 					}
 					last[change.Key] = string(change.Value)
 					if n++; n == jobs*rounds {
@@ -130,10 +131,10 @@ func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 					}
 				}
 				if len(last) != jobs || last["job:7"] != fmt.Sprint(rounds) {
-					t.Errorf("the last values are %v", last)
+					t.Errorf("final values = %v, want %d keys with value %d", last, jobs, rounds)
 				}
 				if _, err := c.WatchPrefix(t.Context(), "job:", After("17")); !errors.Is(err, ErrInvalidArgument) {
-					t.Errorf("the position of a key for a prefix: %v", err)
+					t.Errorf("WatchPrefix() with a single-key position returned %v, want ErrInvalidArgument", err)
 				}
 			})
 		}
@@ -181,7 +182,7 @@ func TestWatcher_ThatDoesNotReadGetsAnError(t *testing.T) {
 	}
 	for _, err := range w.Changes(t.Context()) {
 		if !errors.Is(err, ErrCompacted) {
-			t.Errorf("after changes that nobody has read: %v", err)
+			t.Errorf("Changes() after falling far behind yielded %v, want ErrCompacted", err)
 		}
 		break
 	}
@@ -199,7 +200,7 @@ func TestWatcher_NeedsTheRightToAllItsKeys(t *testing.T) {
 	for prefix, may := range map[string]bool{"shop:": true, "shop:cart:": true, "shop": false, "": false, "bank:": false} {
 		if _, err := c.WatchPrefix(t.Context(), prefix); (err == nil) != may ||
 			(!may && !errors.Is(err, ErrPermission)) {
-			t.Errorf("WatchPrefix(%q) returned %v, want permission: %v", prefix, err, may)
+			t.Errorf("WatchPrefix(%q) returned %v, want allowed = %v", prefix, err, may)
 		}
 	}
 }

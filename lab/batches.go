@@ -36,7 +36,7 @@ type account struct {
 const (
 	transferUnseen   = "never seen"
 	transferPrepared = "prepared"
-	transferApplied  = "carried out"
+	transferApplied  = "applied"
 )
 
 // applyCode names the VegaDB function that applies a coordinator's message.
@@ -110,7 +110,7 @@ func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 	lostAgain := arrow.Lost && !t.firstTime("lost", name, arrow.From, arrow.To)
 	t.send(arrow, name, lostAgain)
 	if arrow.Lost && !lostAgain {
-		t.stepAt(1, "bad", "", "The %s for %s gets lost.", name, nodeName(arrow.To))
+		t.stepAt(1, "bad", "", "The %s for %s is lost.", name, nodeName(arrow.To))
 	}
 }
 
@@ -121,8 +121,8 @@ func (t *narrator) tellRequest(coordinator *nodeView, request txn.Message) {
 	case *txn.Prepare:
 		t.transfer = m.ID
 		if t.firstTime("prepare", m.ID) {
-			t.step("", code, "%s is the **coordinator**. It runs the transfer on "+
-				"copies, and sends each partition its half: **PREPARE**.", coordinator)
+			t.step("", code, "%s is the **coordinator**. It runs the transfer on copies of the accounts, "+
+				"and sends each partition its half in a **PREPARE** message.", coordinator)
 		}
 	case *txn.Finish:
 		if m.Commit && !isRecovery(m) && t.firstTime("commit", m.ID) {
@@ -165,8 +165,8 @@ func (t *narrator) answerLabel(e *world.Exchange) string {
 // tellNewCoordinator narrates the start of recovery by n, the new leader of partition 0.
 func (t *narrator) tellNewCoordinator(n *nodeView) {
 	t.step("good", "coordinator.Coordinator.Run",
-		"%s has won the election in partition 0, so it is the **new coordinator**. "+
-			"It asks each partition what has happened there: **FENCE**.", n)
+		"%s has won the election in partition 0, so it is the **new coordinator**. It sends **FENCE** to "+
+			"each partition to find out how far the transfer got.", n)
 }
 
 // onParticipated updates an account after its leader, n, has applied a message from the
@@ -201,25 +201,27 @@ func (t *narrator) tellEffect(n *nodeView, a *account, message txn.Message, wasL
 		a.progress = transferPrepared
 		t.markAt(-.2, n.at, "locked", a.Key+" locked", false)
 		t.stepAt(-.2, "", applyCode,
-			"%s has PREPARE in its log. It **locks** %s, changes nothing yet, and votes **yes**.", n, a.Key)
+			"%s has PREPARE in its log. It **locks** %s and votes **yes**, but does not change "+
+				"the balance yet.", n, a.Key)
 	case *txn.Finish:
 		if !wasLocked || a.locked {
 			return false
 		}
 		if isRecovery(m) && t.firstTime("decision", m.ID) {
-			t.stepAt(-.3, "odd", "coordinator.decide", "The new coordinator has decided: **%s**.",
+			t.stepAt(-.3, "odd", "coordinator.decide", "The new coordinator decides to **%s**.",
 				choose(m.Commit, "commit", "abort"))
 		}
 		a.progress = choose(m.Commit, transferApplied, transferUnseen)
 		t.markAt(-.2, n.at, "value", a.Key+" = "+a.Value, false)
-		t.stepAt(-.2, "", applyCode, "%s %s its half, and unlocks: **%s = %s**.",
-			n, choose(m.Commit, "carries out", "drops"), a.Key, a.Value)
+		t.stepAt(-.2, "", applyCode, "%s %s its half and releases the lock: **%s = %s**.",
+			n, choose(m.Commit, "applies", "drops"), a.Key, a.Value)
 	case *txn.Fence:
 		if !t.firstTime("fence", m.Epoch, a.Key) {
 			return false
 		}
 		t.markAt(-.2, n.at, "asked", a.progress, false)
-		t.stepAt(-.2, "", applyCode, "%s refuses the old coordinator from now on. Its answer for %s: **%s**.",
+		t.stepAt(-.2, "", applyCode, "%s will now reject the old coordinator. It reports the transfer's "+
+			"status for %s: **%s**.",
 			n, a.Key, a.progress)
 	}
 	return true

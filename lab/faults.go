@@ -12,18 +12,24 @@ import (
 type faultText struct{ label, starts, ends string }
 
 var faultTexts = map[string]faultText{
-	"replies":  {"answers get lost", "The network breaks, in one direction: what {node} answers to clients gets lost.", ""},
-	"requests": {"requests get lost", "The network breaks, in one direction: what clients ask {node} gets lost.", ""},
-	"link":     {"no connection", "{node} and {peer} do not hear each other any more.", "{node} and {peer} hear each other again."},
-	"isolate":  {"cut off", "{node} is cut off from the other nodes. Clients still reach it.", "{node} hears the other nodes again."},
-	"split":    {"cut off", "The network splits: {node} and {peer} hear only each other.", "The network is repaired: all nodes that run hear each other again."},
-	"power":    {"no power", "The power of {node} fails.", ""},
-	"kill":     {"stopped", "The server program on {node} is killed.", ""},
-	"join":     {"", "{node} is switched on, and asks to join the cluster.", ""},
-	"remove":   {"", "The operator removes {node} from the cluster.", ""},
-	"pause":    {"stands still", "{node} stands still, as a computer does that sleeps or swaps.", "{node} goes on as if nothing had happened."},
-	"stall":    {"disk stands still", "The disk of {node} does not answer any more.", "The disk of {node} answers again."},
-	"flip":     {"a bit flips", "{node} is stopped for a moment. Meanwhile **one bit** of its log flips on the disk.", ""},
+	"replies": {"replies are lost", "The network fails in one direction: replies from {node} to " +
+		"clients are lost.", ""},
+	"requests": {"requests are lost", "The network fails in one direction: requests from clients to " +
+		"{node} are lost.", ""},
+	"link": {"no connection", "The link between {node} and {peer} fails.", "{node} and {peer} reconnect."},
+	"isolate": {"isolated", "{node} is isolated from the other nodes. Clients can still reach it.",
+		"{node} can reach the other nodes again."},
+	"split": {"isolated", "The network splits: {node} and {peer} can reach only each other.",
+
+		"The network is repaired: all running nodes can reach each other again."},
+	"power":  {"no power", "The power fails on {node}.", ""},
+	"kill":   {"stopped", "The server process on {node} is killed.", ""},
+	"join":   {"", "{node} starts up and asks to join the cluster.", ""},
+	"remove": {"", "The operator removes {node} from the cluster.", ""},
+	"pause":  {"frozen", "{node} freezes, as if it were asleep or swapping.", "{node} resumes where it left off."},
+	"stall":  {"disk stalled", "The disk on {node} stops responding.", "The disk on {node} responds again."},
+	"flip": {"a bit flips", "{node} is stopped for a moment. While it is down, **one bit** of its " +
+		"log flips on disk.", ""},
 }
 
 // hasFault reports whether any of the given faults currently affects the node.

@@ -25,7 +25,7 @@ func TestStory_SameOrderGivesTheSameStory(t *testing.T) {
 	a := simulator.Run(t, click())
 	b := simulator.Run(t, click())
 	if !reflect.DeepEqual(a, b) {
-		t.Error("two runs of one order differ")
+		t.Error("running the same order twice produced different stories")
 	}
 }
 
@@ -37,11 +37,11 @@ func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
 	b := simulator.Run(t, later)
 	for i, step := range a.Steps {
 		if step.At < 1000 && step != b.Steps[i] {
-			t.Fatalf("step %d was %+v and is %+v", i, step, b.Steps[i])
+			t.Fatalf("step %d = %+v without the later fault, but %+v with it", i, step, b.Steps[i])
 		}
 	}
 	if a.Hash == b.Hash {
-		t.Error("the fault has changed nothing at all")
+		t.Error("the run has the same hash with and without the added fault")
 	}
 }
 
@@ -51,13 +51,14 @@ func TestStory_DescribesALostAnswer(t *testing.T) {
 	for _, step := range s.Steps {
 		text.WriteString(step.Text + "\n")
 	}
-	for _, want := range []string{"The answer “1” gets lost", "**Ana's app cannot tell.**", "with the **same number**, #1", "Ana sees **1**"} {
+	for _, want := range []string{"reply “1” is lost", "app cannot tell.**", "**same number**, #1", "Ana sees **1**"} {
 		if !strings.Contains(text.String(), want) {
-			t.Errorf("the story lacks %q:\n%s", want, &text)
+			t.Errorf("story does not contain %q:\n%s", want, &text)
 		}
 	}
 	if !s.Verdict.Legal || s.Found != "1" || s.Leader != 1 {
-		t.Errorf("%+v, found %q, leader %d", s.Verdict, s.Found, s.Leader)
+		t.Errorf(`got verdict %+v, result %q and leader %d; want a legal run, result "1" and leader 1`,
+			s.Verdict, s.Found, s.Leader)
 	}
 }
 
@@ -68,7 +69,7 @@ func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
 		s := simulator.Run(t, o)
 		commit := s.Marks[slices.IndexFunc(s.Marks, func(m lab.Mark) bool { return m.Kind == "commit" })]
 		if !slices.ContainsFunc(s.Arrows, func(a *lab.Arrow) bool { return a.Text == "saved" && !a.Minor && a.Came <= commit.At }) {
-			t.Errorf("seed %d: no acknowledgement has arrived at %v ms", o.Seed, commit.At)
+			t.Errorf("seed %d: the commit at %v ms is drawn before any acknowledgment arrives", o.Seed, commit.At)
 		}
 	}
 }
@@ -83,11 +84,13 @@ func TestStory_FollowsOneKey(t *testing.T) {
 	o.Only = true
 	one := simulator.Run(t, o)
 	if all.Hash != one.Hash || !slices.Equal(one.Keys, []string{"likes", "weather"}) {
-		t.Errorf("hashes %s and %s, keys %v", all.Hash, one.Hash, one.Keys)
+		t.Errorf("got hashes %s and %s, and keys %v; want equal hashes and keys [likes weather]",
+			all.Hash, one.Hash, one.Keys)
 	}
 	text := func(s *lab.Story) string { return fmt.Sprintf("%+v %+v %+v", s.Steps, s.Marks, s.States) }
 	if !strings.Contains(text(all), "likes") || strings.Contains(text(one), "likes") || strings.Contains(text(one), "+1") || !strings.Contains(text(one), "weather = rain") {
-		t.Errorf("the story of one key:\n%s", text(one))
+		t.Errorf(`want "likes" only in the full story, and "weather = rain" in the filtered one; `+
+			"filtered story:\n%s", text(one))
 	}
 }
 
@@ -103,11 +106,11 @@ func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 	var got []string
 	for _, a := range simulator.Run(t, o).Answers {
 		if got = append(got, a.Value); a.Old || a.Foreign {
-			t.Errorf("the story has the answer %+v, want one that is neither old nor foreign", a)
+			t.Errorf("got outcome %+v, want neither Old nor Foreign", a)
 		}
 	}
 	if want := []string{"done", "done", "nothing", "unknown", "2"}; !slices.Equal(got, want) {
-		t.Errorf("the answers are %q, want %q", got, want)
+		t.Errorf("outcomes = %q, want %q", got, want)
 	}
 }
 
@@ -123,7 +126,8 @@ func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 				values[st.Node-1] = st.Value
 			}
 			if !s.Verdict.Legal || s.Found != "1" || !slices.Equal(values, slices.Repeat([]string{"1"}, nodes)) {
-				t.Errorf("%s: %+v, Ana sees %q, the nodes show %q", what, s.Verdict, s.Found, values)
+				t.Errorf(`%s: got verdict %+v, result %q and node values %q; want a legal run with "1" everywhere`,
+					what, s.Verdict, s.Found, values)
 			}
 		}
 	}

@@ -21,7 +21,8 @@ func TestStory_OfFlagsIsTheRunOfTheSimulator(t *testing.T) {
 	for seed := uint64(1); seed <= 3; seed++ {
 		want := fmt.Sprintf("%016x", p.Run(t.Context(), seed, "-safety-ms=1000").Figures.Hash)
 		if s := simulator.Run(t, &lab.Order{Flags: fmt.Sprint("-safety-ms=1000 -seed=", seed)}); s.Hash != want || len(s.Steps) == 0 {
-			t.Errorf("seed %d: %d steps of the run %s, want %s", seed, len(s.Steps), s.Hash, want)
+			t.Errorf("seed %d: got %d steps and hash %s, want a nonempty story with hash %s",
+				seed, len(s.Steps), s.Hash, want)
 		}
 	}
 }

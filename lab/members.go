@@ -27,17 +27,18 @@ func (t *narrator) onMembers(m world.Members) {
 	switch voters, before := listed(m.Voters), listed(old.Voters); {
 	case len(m.Outgoing) > 0:
 		t.step("odd", code,
-			"The change starts. Until it is complete, "+
-				"each decision needs **two majorities**: one of %s, and one of %s.",
+			"The change starts. Until it is complete, each decision needs **two majorities**: a majority "+
+				"of %s, and a majority of %s.",
 			before, voters)
 	case len(old.Outgoing) > 0:
-		t.step("good", code, "The change is complete. From now on **%s** decide.", voters)
+		t.step("good", code, "The change is complete. From now on, the voters are **%s**.", voters)
 	case before != voters:
-		t.step("bad", code, "From one moment to the next, **%s** decide, and no longer %s.", voters, before)
-		t.indexJump = fmt.Sprintf("a majority of %s and, before that, one of %s need not have a node in common",
+		t.step("bad", code, "In a single step, the voters change from %[2]s to **%[1]s**.", voters, before)
+		t.indexJump = fmt.Sprintf("a majority of the new voters (%s) and a majority of the old voters (%s) "+
+			"need not have a node in common",
 			voters, before)
 	case len(m.Learners) > len(old.Learners):
-		t.step("", code, "The new node becomes a **learner**: it gets a copy of everything, and has no vote yet.")
+		t.step("", code, "The new node becomes a **learner**: it receives a copy of the data, but cannot vote yet.")
 	}
 }
 

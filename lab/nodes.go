@@ -67,12 +67,12 @@ func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
 		t.markAt(0, n.at, "entry", when(leads, text), false)
 		if leads {
 			log := choose(t.commitsInMemory(), "its log, without waiting for the disk", "its log, a file on its disk")
-			t.detail(0, "", "raftgroup.Host.Propose", "%s writes “%s” at the end of %s, and sends it to the others.",
+			t.detail(0, "", "raftgroup.Host.Propose", "%s appends “%s” to %s, and sends it to the other nodes.",
 				n, text, log)
 		}
 	}
 	if !leads && changes >= missedEntries {
-		t.detail(0, "good", "raftgroup.Host.Receive", "%s gets the %d changes that it has missed.",
+		t.detail(0, "good", "raftgroup.Host.Receive", "%s receives the %d writes that it missed.",
 			n, changes)
 	}
 }
@@ -251,7 +251,8 @@ func (t *narrator) tellCommit(n *nodeView) {
 	t.markAt(-.3, n.at, "commit", "committed", false)
 	where := choose(t.commitsInMemory(), "in memory", "on disk")
 	voters := len(t.members.Voters)
-	t.detail(-.3, "good", "etcd raft", "%s of %s nodes have it %s. That is a majority: the change is **committed**.",
+	t.detail(-.3, "good", "etcd raft", "%s of %s nodes have it %s. That is a majority, so the write "+
+		"is **committed**.",
 		count(voters/2+1), count(voters), where)
 }
 
@@ -275,11 +276,11 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 		switch {
 		case leads && n.change.Index <= n.inherited:
 			t.detail(-.2, "", applyCode,
-				"%s carries out a change that was in its log before it led: **%s = %s**.",
+				"%s applies a write that was in its log before it became the leader: **%s = %s**.",
 				n, t.order.Key, value)
 		case leads:
-			t.detail(-.2, "", applyCode, "%s carries it out: **%s = %s**.%s",
-				n, t.order.Key, value, when(t.awaited(n), " It sends the answer."))
+			t.detail(-.2, "", applyCode, "%s applies it: **%s = %s**.%s",
+				n, t.order.Key, value, when(t.awaited(n), " It sends the reply."))
 		}
 		return
 	}
@@ -287,7 +288,7 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 		t.markAt(-.2, n.at, "same", t.order.Key+" = "+value, !leads)
 		if leads {
 			t.stepAt(-.2, "good", "statemachine.Sessions.begin",
-				"%s has #%s in its list of completed requests. It changes nothing, and sends the same answer again.",
+				"%s finds #%s in its list of completed requests. It changes nothing, and sends the same reply again.",
 				n, number)
 		}
 	}

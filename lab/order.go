@@ -69,7 +69,7 @@ const (
 // config returns the configuration for the simulator.
 func (o *Order) config() (c world.Config, err error) {
 	if measures[o.Measure] == nil {
-		return c, fmt.Errorf("there is no measure %q", o.Measure)
+		return c, fmt.Errorf("unknown measure %q", o.Measure)
 	}
 	if o.Flags != "" {
 		return o.drawn()
@@ -106,14 +106,14 @@ func (o *Order) check() error {
 	}
 	switch {
 	case o.Nodes < 1 || o.Spares < 0 || o.Nodes+o.Spares > maxNodes:
-		return fmt.Errorf("%d nodes and %d spares: 1 to %d are possible", o.Nodes, o.Spares, maxNodes)
+		return fmt.Errorf("%d nodes and %d spares: the total must be between 1 and %d", o.Nodes, o.Spares, maxNodes)
 	case len(s.Clients) < 1 || len(s.Clients) > maxPeople:
-		return fmt.Errorf("%d clients: 1 to %d are possible", len(s.Clients), maxPeople)
+		return fmt.Errorf("%d clients: the number must be between 1 and %d", len(s.Clients), maxPeople)
 	case steps > maxSteps || len(s.Faults) > maxFaults:
-		return fmt.Errorf("%d operations and %d faults: at most %d and %d are possible",
+		return fmt.Errorf("%d operations and %d faults: the limits are %d and %d",
 			steps, len(s.Faults), maxSteps, maxFaults)
 	case s.EndMs < 1 || s.EndMs > maxEndMs:
-		return fmt.Errorf("an end after %d ms: 1 to %d are possible", s.EndMs, maxEndMs)
+		return fmt.Errorf("the scenario ends after %d ms: the end must be between 1 and %d ms", s.EndMs, maxEndMs)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (o *Order) drawn() (c world.Config, err error) {
 	}
 	if c.Nodes > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxDrawn ||
 		max(c.SafetyMs, c.LivenessMs) > maxFlagsMs {
-		return c, fmt.Errorf("at most %d nodes, %d partitions, clients or keys, and %d ms are possible: %s",
+		return c, fmt.Errorf("the flags exceed the limits of %d nodes, %d partitions, clients or keys, and %d ms: %s",
 			maxNodes, maxDrawn, maxFlagsMs, o.Flags)
 	}
 	c.Observe = true

@@ -28,10 +28,10 @@ func TestOrder_FlipThatMissesIsNoBrokenPromise(t *testing.T) {
 func TestOrder_BeyondTheLimitsIsRefused(t *testing.T) {
 	for name, change := range map[string]func(*lab.Order){
 		"no scenario":       func(o *lab.Order) { o.Scenario = nil },
-		"many nodes":        func(o *lab.Order) { o.Nodes = 100 },
-		"no end":            func(o *lab.Order) { o.Scenario.EndMs = 1 << 40 },
-		"many operations":   func(o *lab.Order) { o.Scenario.Clients[0][0].Times = 1 << 30 },
-		"a fault too early": func(o *lab.Order) { o.Scenario.Faults[0].AtMs = -1 },
+		"too many nodes":    func(o *lab.Order) { o.Nodes = 100 },
+		"end too late":      func(o *lab.Order) { o.Scenario.EndMs = 1 << 40 },
+		"too many ops":      func(o *lab.Order) { o.Scenario.Clients[0][0].Times = 1 << 30 },
+		"early fault":       func(o *lab.Order) { o.Scenario.Faults[0].AtMs = -1 },
 		"unknown operation": func(o *lab.Order) { o.Scenario.Clients[0][0].Do = "explode" },
 		"unknown fault":     func(o *lab.Order) { o.Scenario.Faults[0].What = "gremlins" },
 		"unknown node":      func(o *lab.Order) { o.Scenario.Faults[0].Node = "9" },
@@ -39,15 +39,15 @@ func TestOrder_BeyondTheLimitsIsRefused(t *testing.T) {
 		"unknown peer":      func(o *lab.Order) { o.Scenario.Faults[0].Peer = "9" },
 		"unknown policy":    func(o *lab.Order) { o.Fsync = "sometimes" },
 		"unknown measure":   func(o *lab.Order) { o.Measure = "luck" },
-		"many clients":      func(o *lab.Order) { o.Flags = "-seed=7 -clients=100000" },
-		"long runs":         func(o *lab.Order) { o.Flags = "-seed=7 -safety-ms=100000000" },
+		"too many clients":  func(o *lab.Order) { o.Flags = "-seed=7 -clients=100000" },
+		"run too long":      func(o *lab.Order) { o.Flags = "-seed=7 -safety-ms=100000000" },
 		"unknown flags":     func(o *lab.Order) { o.Flags = "-gremlins" },
 		"a large placement": func(o *lab.Order) { o.Placement = &lab.Placement{Nodes: 3, Partitions: 1 << 30, Rule: "ring"} },
 	} {
 		o := click()
 		change(o)
 		if _, err := lab.Run(o, nil); err == nil || strings.Contains(err.Error(), "{") {
-			t.Errorf("%s: Run() returned %v, want a clear refusal", name, err)
+			t.Errorf("%s: Run() = %v, want a readable error", name, err)
 		}
 	}
 }

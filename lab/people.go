@@ -159,7 +159,7 @@ func (t *narrator) onRequest(p *person, r *world.Request) {
 	p.asked = a.To
 	p.tags[number] = true
 	if a.Lost && t.bulk == 0 {
-		t.stepAt(1, "bad", "", "The request is lost on the way. Node %d never hears of it.", a.To)
+		t.stepAt(1, "bad", "", "The request is lost in transit. Node %d never receives it.", a.To)
 	}
 }
 
@@ -179,7 +179,7 @@ func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	case p.tries == 0:
 		details := fmt.Sprintf(" The app asks %s.", whom)
 		if number > 0 {
-			details += fmt.Sprintf(" The request has a number: **#%d**.", number)
+			details += fmt.Sprintf(" The request carries the sequence number **#%d**.", number)
 		}
 		t.step("", "client", "%s%s", p.say(p.verb.Sentence), when(!t.order.Brief, details))
 	case !p.writes() && a.To == p.asked:
@@ -191,7 +191,7 @@ func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 			"%s's app sends the request again, to %s, with the **same number**, #%d.", p.name, whom, number)
 	default:
 		t.once(p, a, "retry.State.Resend",
-			"%s's app sends the request again, to %s, as a **new one**: #%d.", p.name, whom, number)
+			"%s's app sends the request again, to %s, as a **new request**, #%d.", p.name, whom, number)
 	}
 }
 
@@ -220,16 +220,17 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	t.send(a, text, t.bulk > 0 && p.tries != 2)
 	if refuses && !a.Lost && t.bulk == 0 {
 		t.once(p, a, "partition.RaftState.Begin",
-			"%s does not lead, or cannot prove that it does. It refuses to answer.", n)
+			"%s is not the leader, or cannot confirm that it is. It rejects the request.", n)
 	}
 	if !a.Lost || t.bulk > 0 {
 		return
 	}
 	if p.writes() && r.Status == wire.OK {
-		t.stepAt(1, "bad", "", "The answer “%s” gets lost. The cluster has done it, and %s does not know.",
+		t.stepAt(1, "bad", "", "The reply “%s” is lost. The cluster has applied the write, but %s "+
+			"does not know that.",
 			text, p.name)
 	} else if !refuses {
-		t.stepAt(1, "bad", "", "The answer “%s” gets lost.", text)
+		t.stepAt(1, "bad", "", "The reply “%s” is lost.", text)
 	}
 }
 
@@ -239,13 +240,14 @@ func (t *narrator) onTimeout(p *person, node int) {
 	if p.hidden {
 		return
 	}
-	t.markAt(-.4, p.at, "timeout", "no answer", false)
+	t.markAt(-.4, p.at, "timeout", "no reply", false)
 	if t.bulk > 0 {
 		return // the total wait is reported when the reply arrives
 	}
 	if p.writes() {
 		t.stepAt(-.4, "bad", "",
-			"0.4 seconds of silence. Was the request lost, or the answer? **%s's app cannot tell.**", p.name)
+			"No reply arrives within 0.4 seconds. Was the request lost, or the reply? **%s's "+
+				"app cannot tell.**", p.name)
 		return
 	}
 	if p.told["silence"] {
@@ -253,10 +255,11 @@ func (t *narrator) onTimeout(p *person, node int) {
 	}
 	p.told["silence"] = true
 	if t.nodes[node-1].role == "down" || t.suffers(node, "pause", "replies", "requests") {
-		t.stepAt(-.4, "bad", "", "%s does not answer. %s's app has waited for 0.4 seconds.", nodeName(node), p.name)
+		t.stepAt(-.4, "bad", "", "%s does not reply. %s's app has waited for 0.4 seconds.", nodeName(node), p.name)
 		return
 	}
-	t.stepAt(-.4, "bad", "", "%s has not answered for 0.4 seconds: it cannot promise a value that is new enough.",
+	t.stepAt(-.4, "bad", "", "%s has not replied for 0.4 seconds, because it cannot guarantee that its "+
+		"value is recent enough.",
 		nodeName(node))
 }
 
@@ -267,11 +270,11 @@ func (t *narrator) tellWaiting() {
 			t.story.Answers = append(t.story.Answers, Answer{
 				Who:   p.name,
 				Do:    p.step.Do,
-				Value: "no answer",
+				Value: "no reply",
 				Ms:    short(t.now - p.began),
 			})
-			t.markAt(0, p.at, "timeout", "no answer", false)
-			t.stepAt(0, "bad", "", "%s waits, and waits. **There is no answer.**", p.name)
+			t.markAt(0, p.at, "timeout", "no reply", false)
+			t.stepAt(0, "bad", "", "%s is still waiting. **No reply arrives.**", p.name)
 		}
 	}
 }
@@ -297,7 +300,7 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 		p.repeats.To = t.now
 		t.markAt(1.1, p.at, "reply", a.Value, false)
 		done := choose(p.failed == 0, "All", fmt.Sprint(p.step.Times-p.failed, " of"))
-		t.stepAt(1, "", "", "%s %d are done. The longest that %s had to wait for an answer was **%s**.",
+		t.stepAt(1, "", "", "%s %d requests have succeeded. The longest that %s had to wait for a reply was **%s**.",
 			done, p.step.Times, p.name, seconds(p.longest))
 	}
 	if t.bulk == 0 || a.Ms > 300 {
@@ -317,25 +320,25 @@ func (t *narrator) tellOutcome(p *person, a Answer) {
 func (t *narrator) outcomeSentence(p *person, a Answer) (tone, code, sentence string) {
 	switch {
 	case a.Value == "unknown":
-		return "odd", "client.ErrUnknownOutcome", "The app stops, and tells {who} the truth: **unknown**."
+		return "odd", "client.ErrUnknownOutcome", "The app gives up, and tells {who} that the outcome is **unknown**."
 	case a.Value == "failed":
-		return "odd", "client", "The app gives up, and tells {who}: **no answer**."
+		return "odd", "client", "The app gives up, and tells {who} that there was **no reply**."
 	case a.Do == "lock" && a.Value == "refused":
-		return "odd", "", "{who} **does not get the lock**: somebody has it."
+		return "odd", "", "{who} **does not get the lock**, because someone else holds it."
 	case a.Do == "lock":
-		return "", "", "{who} **has the lock**."
+		return "", "", "{who} **acquires the lock**."
 	case a.Value == "refused":
-		return "odd", "command.PutOp", "{who}'s app is told: **refused**."
+		return "odd", "command.PutOp", "{who}'s app is told that the write was **refused**."
 	case t.bulk > 0:
-		return "odd", "", fmt.Sprintf("{who} had to wait **%.1f seconds** for this one answer.", a.Ms/1000)
+		return "odd", "", fmt.Sprintf("{who} had to wait **%.1f seconds** for this reply.", a.Ms/1000)
 	case a.Foreign:
-		return "bad", "", "{who} sees **{value}**. Nobody has ever written that."
+		return "bad", "", "{who} sees **{value}**. No client ever wrote that value."
 	case a.Old && a.Value == t.nothing():
-		return "bad", "", "{who} sees **{value}**. What was saved is missing."
+		return "bad", "", "{who} sees **{value}**. The saved data is missing."
 	case a.Old:
-		return "odd", "", "{who} sees **{value}**: an old value."
+		return "odd", "", "{who} sees **{value}**, which is a stale value."
 	case p.writes():
-		return "", "", "{who}'s app has its answer: **{value}**."
+		return "", "", "{who}'s app receives the reply: **{value}**."
 	}
 	return "", "", "{who} sees **{value}**."
 }

@@ -48,15 +48,15 @@ type rule struct {
 
 var rules = map[string]rule{
 	"ring": {placeOnRing, "consistent hashing",
-		"Each node has four **points** on the ring, at places that a hash chooses. " +
-			"A partition belongs to the next point, clockwise.",
-		"It brings four points of its own, and takes the partitions that lie just before them."},
+		"Each node has four **points** on the ring, at positions chosen by a hash. A partition belongs to " +
+			"the next point clockwise.",
+		"It adds four points of its own, and takes over the partitions just before them."},
 	"balanced": {placeBalanced, "ring.Place",
-		"VegaDB starts with a ring that has 64 points for each node, and skips nodes that are full.",
+		"VegaDB starts with a ring that has 64 points per node, and skips nodes that already have their share.",
 		"It takes partitions from the nodes that have the most, until the shares are even."},
 	"modulo": {placeModulo, "partition % nodes",
 		"The nodes take turns: partition 1 goes to node 1, partition 2 to node 2, and so on.",
-		"Now one more node takes turns, so all partitions are dealt out again."},
+		"With one more node in the rotation, all partitions are assigned again."},
 }
 
 // These times, in milliseconds, serve only to separate the steps in the diagram.
@@ -91,8 +91,8 @@ func (p *Placement) story() (*Story, error) {
 	say := func(at float64, tone, format string, args ...any) {
 		s.Steps = append(s.Steps, Step{At: at, Text: fmt.Sprintf(format, args...), Tone: tone, Code: r.code})
 	}
-	say(0, "", "A hash puts each key into one of %d **partitions**.", p.Partitions)
-	say(1, "", "%s The nodes hold %s.", r.start, enumerate(held[:p.Nodes]))
+	say(0, "", "A hash maps each key to one of %d **partitions**.", p.Partitions)
+	say(1, "", "%s The nodes hold %s partitions.", r.start, enumerate(held[:p.Nodes]))
 	s.Marks = append(s.Marks, Mark{At: joinsAtMs, Place: s.Nodes, Kind: "start", Text: "joins"})
 	say(joinsAtMs, "", "Node %d joins. %s", s.Nodes, r.joins)
 	at := float64(joinsAtMs)
@@ -112,10 +112,11 @@ func (p *Placement) story() (*Story, error) {
 		s.holds(at+1, from, held[from])
 		s.holds(at+1, to, held[to])
 	}
-	say(at+moveMs, "good", "Done: **%d** of %d partitions moved. The nodes hold %s.",
+	say(at+moveMs, "good", "In total, **%d** of %d partitions moved. The nodes hold %s partitions.",
 		len(s.Arrows), p.Partitions, enumerate(held))
 	s.Found = fmt.Sprint(len(s.Arrows))
-	s.Verdict = Verdict{Legal: true, Note: fmt.Sprintf("the fullest node holds %d partitions, the emptiest %d.",
+	s.Verdict = Verdict{Legal: true, Note: fmt.Sprintf("the fullest node holds %d partitions, and the "+
+		"emptiest holds %d.",
 		slices.Max(held), slices.Min(held))}
 	return s, nil
 }

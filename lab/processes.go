@@ -36,20 +36,20 @@ func (t *narrator) onProcess(n *nodeView, up bool) {
 func (t *narrator) onFatal(n *nodeView, e world.Fatal) {
 	why := gist(e.Text)
 	if e.Starting {
-		t.markAt(0, n.at, "down", "does not start", false)
-		t.step("good", "node.Load", "%s does not start. Its message: `%s`", n, why)
+		t.markAt(0, n.at, "down", "fails to start", false)
+		t.step("good", "node.Load", "%s fails to start. It reports: `%s`", n, why)
 		return
 	}
 	t.markAt(0, n.at, "down", "ends", false)
-	t.step("odd", "raftgroup.Host", "%s notices that something is very wrong, and stops. Its message: `%s`",
+	t.step("odd", "raftgroup.Host", "%s detects a fatal error and stops. It reports: `%s`",
 		n, why)
 }
 
 // onHalted handles a replica that halts because its log contradicts the leader's.
 func (t *narrator) onHalted(n *nodeView) {
 	t.markAt(0, n.at, "down", "halts", false)
-	t.step("odd", "raftgroup.Host", "%s notices that the leader lacks some of its committed entries. "+
-		"It **halts**, and keeps its files.", n)
+	t.step("odd", "raftgroup.Host", "%s detects that the leader is missing some of its committed entries. "+
+		"It **halts**, but keeps its files.", n)
 }
 
 // gist shortens an error message to its first sentence, dropping the leading context and any advice
@@ -72,11 +72,12 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 	case t.order.Brief || n.snapshot > 0:
 	case t.snapped:
 		t.step("", "node.truncator.Round",
-			"%s writes a snapshot, too. Each node does that when its own log has become long.", n)
+			"%s writes a snapshot, too. Each node does this when its own log has grown long.", n)
 	default:
 		t.snapped = true
 		t.step("", "node.truncator.Round",
-			"%s writes a **snapshot**: all that it knows, in one file. It does not need the log before that any more.",
+			"%s writes a **snapshot**, a single file that contains all its data. It no longer needs the "+
+				"log before that point.",
 			n)
 	}
 	n.snapshot = index
@@ -100,15 +101,15 @@ func (t *narrator) tellRecovery(n *nodeView) {
 		steps[len(steps)-1].Text += fmt.Sprintf(" Node %d starts, too.", n.at)
 		return
 	}
-	from := choose(n.snapshot > 0, "its newest **snapshot**", "the snapshot with which the cluster started")
+	from := choose(n.snapshot > 0, "its newest **snapshot**", "the cluster's initial snapshot")
 	entries := choose(n.replayed == 1, "entry", "entries")
 	// Such a story has few steps, so it can afford more detail.
 	if t.bulk > 0 {
-		t.step("", "datadir.Open", "%s starts again. Its memory is empty. What it knew is on its disk.", n)
-		t.stepAt(1, "good", "replay.Group", "It loads %s, and then reads **%d** %s from its log.",
+		t.step("", "datadir.Open", "%s starts again. Its memory is empty, so it must recover its data from disk.", n)
+		t.stepAt(1, "good", "replay.Group", "It loads %s, and then replays **%d** %s from its log.",
 			from, n.replayed, entries)
 		return
 	}
-	t.step("", "replay.Group", "%s starts again. It loads %s, and then reads **%d** %s from its log.",
+	t.step("", "replay.Group", "%s starts again. It loads %s, and then replays **%d** %s from its log.",
 		n, from, n.replayed, entries)
 }

@@ -95,7 +95,7 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matter
 		return choose(r.GetReject(), "no", "yes"), true
 	case raftpb.MsgTimeoutNow:
 		if from.yields <= r.GetTerm() {
-			t.step("", "reconfig.Mover.Drive", "%s **hands over** the leadership to %s.",
+			t.step("", "reconfig.Mover.Drive", "%s **transfers** leadership to %s.",
 				from, nodeName(a.To))
 		}
 		from.yields = r.GetTerm() + 1
@@ -115,12 +115,14 @@ func (t *narrator) tellReadIndex(a *Arrow) {
 	}
 	p.told["still leads"] = true
 	t.detail(0, "", "raftgroup.Host.Read",
-		"Before it answers, %s asks the others whether it **still leads**: an old leader could show an old value.",
+		"Before it replies, %s asks the others whether it is **still the leader**, because a replaced "+
+			"leader could return a stale value.",
 		nodeName(a.From))
 }
 
 // wouldVote is the sentence for a pre-vote.
-const wouldVote = "%s has heard no leader for a while. Before it disturbs anybody, it asks: **would** you vote for me?"
+const wouldVote = "%s has not heard from a leader for a while. Before it starts an election, it asks: " +
+	"**would** you vote for me?"
 
 // tellElection narrates an election. If a node fails repeatedly, only its first two attempts are
 // narrated.
@@ -131,7 +133,7 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 	if before == "vote" && how == "vote" && term > termBefore {
 		n.seeks = "again"
 		t.detail(0, "odd", "raft campaign",
-			"%s has not won, and starts **term %d**. Each further attempt raises its term again.", n, term)
+			"%s has not won, so it starts **term %d**. Each further attempt increments its term.", n, term)
 		return
 	}
 	if before == how || (before == "again" && how == "vote") {
@@ -146,10 +148,10 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 	last := len(t.story.Steps) - 1
 	if before == "pre" && last >= 0 && t.story.Steps[last].Text == capital(fmt.Sprintf(wouldVote, n)) {
 		t.story.Steps = t.story.Steps[:last] // merge the pre-vote and the vote into one step
-		asked = "Enough others would vote for it. "
+		asked = "A majority would vote for it. "
 	}
 	t.detail(0, "odd", "raft campaign",
-		"%s has heard no leader for a while. %sIt starts **term %d**, and asks for votes.", n, asked, term)
+		"%s has not heard from a leader for a while. %sIt starts **term %d** and requests votes.", n, asked, term)
 }
 
 // tellRole narrates a node becoming the leader or stepping down.
@@ -162,16 +164,17 @@ func (t *narrator) tellRole(n *nodeView, now *world.Replica) {
 			t.tellNewCoordinator(n)
 		} else if n.succeeds != now.Term {
 			t.step("good", "raftgroup.Host",
-				"%s has the votes of a majority. It **leads** from now on, in term %d.", n, now.Term)
+				"%s has the votes of a majority. It becomes the **leader** for term %d.", n, now.Term)
 		}
 	case n.yields == now.Term:
 	case now.Term > n.state.Term:
-		t.step("odd", "raft Step", "%s hears of a newer term, %d, and stops leading.", n, now.Term)
+		t.step("odd", "raft Step", "%s sees a newer term, %d, and steps down.", n, now.Term)
 	case !slices.Contains(t.members.Voters, n.at) && !slices.Contains(t.members.Outgoing, n.at):
 		t.step("odd", "statemachine.Group",
-			"%s learns that it is not in the list of nodes any more, and stops leading.", n)
+			"%s learns that it is no longer a member, and steps down.", n)
 	default:
 		t.step("odd", "raft CheckQuorum",
-			"%s has not heard a majority for a while. It **stops leading**: somebody else may lead by now.", n)
+			"%s has not heard from a majority for a while. It **steps down**, because another node may be "+
+				"the leader by now.", n)
 	}
 }

@@ -125,7 +125,7 @@ func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 	for _, b := range r.Broken {
 		// The order is at fault here, not VegaDB.
 		if _, why, missed := strings.Cut(b, world.NoFlip); missed {
-			return nil, fmt.Errorf("no bit can flip at that time: %s", why)
+			return nil, fmt.Errorf("cannot flip a bit at that time: %s", why)
 		}
 	}
 	// Such a run has thousands of operations, so keep the story brief.

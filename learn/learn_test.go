@@ -38,7 +38,7 @@ func read(t *testing.T, path string) string {
 func steps(t *testing.T) []string {
 	folders, err := filepath.Glob("[01][0-9]-*")
 	if err != nil || len(folders) < 10 {
-		t.Fatalf("the steps are %v (%v)", folders, err)
+		t.Fatalf("found step directories %v (error: %v), want at least 10", folders, err)
 	}
 	return folders
 }
@@ -52,7 +52,7 @@ func goFiles(t *testing.T, dir string) (paths []string) {
 		return err
 	})
 	if err != nil || len(paths) == 0 {
-		t.Fatalf("%s has the files %v (%v)", dir, paths, err)
+		t.Fatalf("%s: found Go files %v (error: %v), want at least one", dir, paths, err)
 	}
 	return paths
 }
@@ -106,7 +106,7 @@ func TestSteps_BuildOnEarlierOnesAndAtFirstOnlyOnTheStandardLibrary(t *testing.T
 				host, _, _ := strings.Cut(imported, "/")
 				if other, ok := strings.CutPrefix(imported, module+"learn/"); ok {
 					if isStep := other[0] <= '9'; isStep && other[:2] > step[:2] {
-						t.Errorf("%s imports %s, which comes later", path, other)
+						t.Errorf("%s imports %s, which belongs to a later step", path, other)
 					}
 				} else if i < 4 && strings.Contains(host, ".") {
 					t.Errorf("%s imports %s, which is not in the standard library", path, imported)
@@ -132,7 +132,7 @@ func TestPages_QuoteTheSource(t *testing.T) {
 	for i, step := range steps(t) {
 		excerpts := blocks(t, step, "go")
 		if i < 9 && len(excerpts) < 2 {
-			t.Errorf("%s has %d excerpts", step, len(excerpts))
+			t.Errorf("%s has %d code excerpts, want at least 2", step, len(excerpts))
 		}
 		for _, excerpt := range excerpts {
 			pattern := regexp.MustCompile("(?m)^" + gap.ReplaceAllString(regexp.QuoteMeta(excerpt), `(.*\n)*?`))
@@ -189,7 +189,7 @@ func TestPages_ShowTheRealOutput(t *testing.T) {
 			text = strings.NewReplacer("go run ./learn", "exec "+bin, "7101", port, "^C\n", "$ ^C\n").Replace(text)
 			commands := regexp.MustCompile(`(?m)^\$ `).Split(text, -1)[1:]
 			if len(commands) == 0 {
-				t.Fatal("the page runs no program")
+				t.Fatal("the page has no commands in console blocks")
 			}
 			dir := t.TempDir()
 			stopServer := func() {}
@@ -201,7 +201,7 @@ func TestPages_ShowTheRealOutput(t *testing.T) {
 				}
 				got, stop := run(t, dir, command)
 				if got != want {
-					t.Fatalf("%s printed\n%sand the page has\n%s", command, got, want)
+					t.Fatalf("%s printed:\n%sbut the page shows:\n%s", command, got, want)
 				}
 				if strings.Contains(got, "listening on") {
 					stopServer = stop

@@ -11,16 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-const help = `Run simulated clusters, and sum up what they did.
+const help = `Run simulated clusters and print a summary of the results.
 
-  go run ./sim -seed 7 -v                      one, with the logs of its nodes
-  go run ./sim -seeds 1000 -from 1 -workers 2  a thousand, on two cores
-  go run ./sim -time 5m -json                  fresh ones for five minutes; the sums as JSON
+  go run ./sim -seed 7 -v                      run one seed and show the nodes' logs
+  go run ./sim -seeds 1000 -from 1 -workers 2  run a thousand seeds on two cores
+  go run ./sim -time 5m -json                  run new seeds for five minutes and print JSON
   go run ./sim -seeds 100 -nodes 3 -faults power,links -features none
-  go run ./sim -seeds 100 -faults power,stalls -mutant early-ack    with a known bug
+  go run ./sim -seeds 100 -faults power,stalls -mutant early-ack    enable a known bug
 
-The report of a failed seed ends with the command that repeats it.
-Exit codes: 0 all promises were kept, 1 one was broken, 2 it could not run.
+The report for a failed seed ends with the command that reproduces it.
+The exit code is 0 if all checks passed, 1 if a check failed, and 2 if the simulator could not run.
 
 `
 
@@ -41,17 +41,17 @@ func parse(args []string) (o options, err error) {
 	c.Bind(ofRuns)
 	c.Bind(fs)
 	o.bind(fs)
-	fs.Uint64Var(&c.Seed, "seed", 0, "run this seed alone")
+	fs.Uint64Var(&c.Seed, "seed", 0, "run only this seed")
 	fs.Usage = func() { fmt.Fprint(fs.Output(), help); fs.PrintDefaults() }
 	_ = fs.Parse(args) // exits on error
 	switch {
 	case fs.NArg() > 0:
-		return o, fmt.Errorf("%q is no flag: -h lists them", fs.Arg(0))
+		return o, fmt.Errorf("unexpected argument %q; run with -h to list the flags", fs.Arg(0))
 	case c.Seed != 0:
 		o.seeds.First = c.Seed
 		o.seeds.Count = 1
 	case o.seeds.Count <= 0 && o.seeds.Time <= 0:
-		return o, errors.New("give -seed, -seeds or -time: -h has examples")
+		return o, errors.New("specify -seed, -seeds or -time; run with -h for examples")
 	case o.seeds.First == 0:
 		o.seeds.First = uint64(time.Now().UnixNano()) % 1_000_000_000 * 1000
 	}
@@ -67,13 +67,13 @@ func parse(args []string) (o options, err error) {
 }
 
 func (o *options) bind(fs *flag.FlagSet) {
-	fs.Uint64Var(&o.seeds.First, "from", 0, "the first of several seeds; 0: a fresh one")
-	fs.IntVar(&o.seeds.Count, "seeds", 0, "how many seeds to run")
-	fs.DurationVar(&o.seeds.Time, "time", 0, "run seeds for this long")
-	fs.IntVar(&o.seeds.Workers, "workers", 1, "runs at the same time")
-	fs.StringVar(&o.program.Tags, "tags", "", "build tags of the simulator, with commas: invariants, mutants")
+	fs.Uint64Var(&o.seeds.First, "from", 0, "first seed to run (0 chooses a new one based on the current time)")
+	fs.IntVar(&o.seeds.Count, "seeds", 0, "number of seeds to run")
+	fs.DurationVar(&o.seeds.Time, "time", 0, "keep starting new seeds for this long")
+	fs.IntVar(&o.seeds.Workers, "workers", 1, "number of seeds to run concurrently")
+	fs.StringVar(&o.program.Tags, "tags", "", "comma-separated build tags for the simulator (invariants, mutants)")
 	fs.StringVar(&o.program.Path, "program", "",
-		"keep the simulator in this `file`; SEED=7 FILE -seed 7 runs it, also in a debugger")
-	fs.BoolVar(&o.json, "json", false, "print the sums as JSON")
+		"save the simulator binary to this `file`; run it directly or in a debugger with SEED=7 FILE -seed 7")
+	fs.BoolVar(&o.json, "json", false, "print the summary as JSON")
 	fs.BoolVar(&o.keepGoing, "keep-going", false, "continue after a seed has failed")
 }

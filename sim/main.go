@@ -43,7 +43,7 @@ func run(args []string) (failed bool, err error) {
 // runSeeds runs the selected seeds and reports whether any failed. It prints each run's report to
 // standard error and the summary to standard output.
 func runSeeds(ctx context.Context, o options) (failed bool, err error) {
-	fmt.Fprintf(os.Stderr, "seeds from %d on\n", o.seeds.First)
+	fmt.Fprintf(os.Stderr, "starting at seed %d\n", o.seeds.First)
 	var total world.Figures
 	began := time.Now()
 	cpu := time.Duration(0)
@@ -62,7 +62,7 @@ func runSeeds(ctx context.Context, o options) (failed bool, err error) {
 	if o.json {
 		return total.Failed > 0, json.NewEncoder(os.Stdout).Encode(total)
 	}
-	_, err = fmt.Printf("%v%-11s %v; %.3f s of a processor for each seed\n",
+	_, err = fmt.Printf("%v%-11s %v; %.3f s of CPU time per seed\n",
 		&total, "took", time.Since(began).Round(time.Millisecond), cpu.Seconds()/float64(max(total.Seeds, 1)))
 	return total.Failed > 0, err
 }

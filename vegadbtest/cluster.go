@@ -42,13 +42,13 @@ func StartCluster(t testing.TB, n int, options ...func(*vegadb.Config)) *vegadb.
 	defer cancel()
 	c, err := vegadb.StartDevCluster(ctx, n, vegadb.DevConfig{Node: cfg, Dir: t.TempDir()})
 	if err != nil {
-		t.Fatalf("vegadb: %v", err)
+		t.Fatalf("vegadb: start cluster: %v", err)
 	}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
 		defer cancel()
 		if err := c.Close(ctx); err != nil {
-			t.Errorf("vegadb: stop: %v", err)
+			t.Errorf("vegadb: stop cluster: %v", err)
 		}
 	})
 	return c

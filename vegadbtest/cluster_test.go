@@ -32,7 +32,7 @@ func TestCluster_ProgramDoesNotNoticeThatANodeStops(t *testing.T) {
 		}
 	}
 	if n, err := db.Increment(t.Context(), "visits", 0); err != nil || n != 3 {
-		t.Errorf("%d visits, %v", n, err)
+		t.Errorf("visits = %d, %v; want 3, nil", n, err)
 	}
 }
 

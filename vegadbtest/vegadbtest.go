@@ -30,7 +30,7 @@ func Start(t testing.TB, options ...func(*vegadb.Config)) *vegadb.Node {
 	}
 	node, err := vegadb.Start(cfg)
 	if err != nil {
-		t.Fatalf("vegadb: %v", err)
+		t.Fatalf("vegadb: start node: %v", err)
 	}
 	t.Cleanup(func() { Stop(t, node) })
 	return node
@@ -65,6 +65,6 @@ func Stop(t testing.TB, node *vegadb.Node) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
 	defer cancel()
 	if err := node.Close(ctx); err != nil {
-		t.Errorf("vegadb: stop: %v", err)
+		t.Errorf("vegadb: stop node: %v", err)
 	}
 }

@@ -47,7 +47,8 @@ func (l Limiter) Allow(ctx context.Context, key string, n int) (wait time.Durati
 	burst := cmp.Or(l.Burst, l.Rate)
 	if l.Rate <= 0 || l.Per <= 0 || n <= 0 || n > burst {
 		return 0, fmt.Errorf(
-			"recipes: %d permits of %d, %d in %v: all must be above zero, and no more can be taken than fit",
+			"recipes: invalid limiter request (n %d, Burst %d, Rate %d, Per %v): all values must be "+
+				"positive and n must not exceed Burst",
 			n, burst, l.Rate, l.Per)
 	}
 	interval := float64(l.Per.Microseconds()) / float64(l.Rate)
@@ -57,7 +58,7 @@ func (l Limiter) Allow(ctx context.Context, key string, n int) (wait time.Durati
 	}
 	us, ok := reply.(int64)
 	if !ok {
-		return 0, fmt.Errorf("recipes: the limiter's script returned %v, not a number", reply)
+		return 0, fmt.Errorf("recipes: rate limiter script returned %v, expected an integer", reply)
 	}
 	return time.Duration(us) * time.Microsecond, nil
 }

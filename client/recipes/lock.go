@@ -28,7 +28,7 @@ func (o Options) ttl() time.Duration {
 
 // ErrLost is the cancellation cause of Lock.Context when the lock was lost rather than released,
 // either because it could not be renewed in time or because another client deleted it.
-var ErrLost = errors.New("the lock is lost")
+var ErrLost = errors.New("the lock was lost")
 
 // Lock is a distributed lock that the caller has acquired. A background goroutine renews it until
 // it is released or lost. A Lock cannot be reused after that.

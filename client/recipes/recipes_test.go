@@ -44,10 +44,10 @@ func TestLock_HasOneHolderAtATime(t *testing.T) {
 						return
 					}
 					if n := holders.Add(1); n != 1 {
-						t.Errorf("%d holders", n)
+						t.Errorf("the lock has %d holders, want 1", n)
 					}
 					if token := int64(l.Token()); last.Swap(token) >= token {
-						t.Errorf("token %d is not higher than the last", token)
+						t.Errorf("Token() = %d, want it to be greater than the previous holder's token", token)
 					}
 					holders.Add(-1)
 					l.Release()
@@ -74,15 +74,15 @@ func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
 			version = entry.Version
 		}
 		if other, err := recipes.TryAcquire(t.Context(), db, "lock", long); other != nil || err != nil {
-			t.Errorf("another holder: %v, %v", other, err)
+			t.Errorf("TryAcquire() on a held lock = %v, %v; want nil, nil", other, err)
 		}
 		if owner, ok, err := recipes.Leader(t.Context(), db, "lock"); owner != "ann" || !ok || err != nil {
-			t.Errorf("held by %q, %v, %v", owner, ok, err)
+			t.Errorf(`Leader() = %q, %v, %v; want "ann", true, nil`, owner, ok, err)
 		}
 		l.Release()
 		l.Release()
 		if _, ok, err := recipes.Leader(t.Context(), db, "lock"); ok || err != nil {
-			t.Errorf("it is still there: %v", err)
+			t.Errorf("Leader() after Release returned ok = %v, err = %v; want false, nil", ok, err)
 		}
 	})
 }
@@ -102,11 +102,11 @@ func TestLock_HolderLearnsThatItsLockIsLost(t *testing.T) {
 		}
 		<-l.Context().Done()
 		if err := context.Cause(l.Context()); !errors.Is(err, recipes.ErrLost) {
-			t.Errorf("the lock has ended because of %v", err)
+			t.Errorf("context.Cause() = %v, want ErrLost", err)
 		}
 		l.Release()
 		if value, err := db.Get(t.Context(), "lock"); string(value) != "somebody else" {
-			t.Errorf("the lock of the next holder is %q, %v", value, err)
+			t.Errorf("Get() after Release = %q, %v; want the next holder's entry unchanged", value, err)
 		}
 	})
 }
@@ -127,7 +127,7 @@ func TestSemaphore_LimitsTheNumberOfHolders(t *testing.T) {
 						return
 					}
 					if n := holders.Add(1); n > places {
-						t.Errorf("%d holders", n)
+						t.Errorf("the semaphore has %d holders, want at most %d", n, places)
 					}
 					holders.Add(-1)
 					l.Release()
@@ -162,13 +162,13 @@ func TestElection_NextLeaderFollows(t *testing.T) {
 		}()
 		cancel()
 		if err := <-done; !errors.Is(err, context.Canceled) {
-			t.Errorf("the first: %v", err)
+			t.Errorf("first Lead() = %v, want context.Canceled", err)
 		}
 		if next := <-second; next <= term {
-			t.Errorf("term %d after %d", next, term)
+			t.Errorf("second leader's term = %d, want more than %d", next, term)
 		}
 		if err := <-done; err == nil || err.Error() != "enough" {
-			t.Errorf("the second: %v", err)
+			t.Errorf("second Lead() = %v, want the error returned by its work function", err)
 		}
 	})
 }
@@ -201,12 +201,13 @@ func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
 			t.Fatal(err)
 		}
 		if place.Context().Err() == nil || next.Token() <= place.Token() {
-			t.Errorf("two holders of one place, with the tokens %d and %d", place.Token(), next.Token())
+			t.Errorf("the permit passed from token %d to token %d, want a greater token and the old "+
+				"holder's context canceled", place.Token(), next.Token())
 		}
 		enough := errors.New("enough")
 		if err := recipes.Lead(t.Context(), db, "leader", long, func(context.Context, uint64) error {
 			if first.Err() == nil {
-				t.Error("two leaders at once")
+				t.Error("a new leader was elected before the old leader's context was canceled")
 			}
 			return enough
 		}); !errors.Is(err, enough) {
@@ -222,17 +223,17 @@ func TestLimiter_AllowsABurstAndThenTheRate(t *testing.T) {
 		l := recipes.Limiter{DB: db, Rate: 1, Per: time.Hour, Burst: 5}
 		for i := range 5 {
 			if wait, err := l.Allow(t.Context(), "k", 1); wait != 0 || err != nil {
-				t.Fatalf("permit %d: %v, %v", i, wait, err)
+				t.Fatalf("Allow() for permit %d of the burst = %v, %v; want 0, nil", i, wait, err)
 			}
 		}
 		if wait, err := l.Allow(t.Context(), "k", 1); wait < 59*time.Minute || wait > time.Hour || err != nil {
-			t.Errorf("a sixth at once: wait %v, %v", wait, err)
+			t.Errorf("Allow() after the burst = %v, %v; want a wait of about an hour", wait, err)
 		}
 		if wait, err := l.Allow(t.Context(), "other", 5); wait != 0 || err != nil {
-			t.Errorf("another key: %v, %v", wait, err)
+			t.Errorf("Allow() for a different key = %v, %v; want 0, nil", wait, err)
 		}
 		if _, err := l.Allow(t.Context(), "k", 6); err == nil {
-			t.Error("more than ever fit")
+			t.Error("Allow() with n greater than Burst succeeded, want an error")
 		}
 		began := time.Now()
 		fast := recipes.Limiter{DB: db, Rate: 1000, Per: time.Second, Burst: 1}
@@ -242,7 +243,7 @@ func TestLimiter_AllowsABurstAndThenTheRate(t *testing.T) {
 			}
 		}
 		if took := time.Since(began); took < 98*time.Millisecond {
-			t.Errorf("100 permits at 1000 per second took %v", took)
+			t.Errorf("100 permits at 1000 per second took %v, want at least 98ms", took)
 		}
 	})
 }

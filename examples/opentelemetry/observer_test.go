@@ -42,15 +42,16 @@ func TestObserver_EachRequestIsASpanOfItsCaller(t *testing.T) {
 	}{{"GET", codes.Unset}, {"HSET", codes.Unset}, {"LLEN", codes.Error}, {"checkout", codes.Unset}}
 	ended := spans.Ended()
 	if len(ended) != len(want) {
-		t.Fatalf("there are %d spans, want %d", len(ended), len(want))
+		t.Fatalf("recorded %d spans, want %d", len(ended), len(want))
 	}
 	for i, span := range ended {
 		if span.Name() != want[i].name || span.Status().Code != want[i].code || span.SpanContext().TraceID() != caller.SpanContext().TraceID() {
-			t.Errorf("span %d is %s with %v, want %v", i, span.Name(), span.Status(), want[i])
+			t.Errorf("span %d = %s with status %v, want %v in the caller's trace",
+				i, span.Name(), span.Status(), want[i])
 		}
 	}
 	var data metricdata.ResourceMetrics
 	if err := metrics.Collect(t.Context(), &data); err != nil || len(data.ScopeMetrics) != 1 {
-		t.Errorf("metrics: %+v %v", data, err)
+		t.Errorf("Collect() = %+v, %v; want metrics for one scope", data, err)
 	}
 }

@@ -102,7 +102,8 @@ func Start(cfg Config) (*Node, error) {
 func Launch(cfg Config) (*Node, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.MemoryBudget < 0 {
-		return nil, fmt.Errorf("MemoryBudget is %d: give a number of bytes, or zero for no budget", cfg.MemoryBudget)
+		return nil, fmt.Errorf("invalid MemoryBudget %d: must be a positive number of bytes, or zero for no budget",
+			cfg.MemoryBudget)
 	}
 	if cfg.MemoryBudget > 0 {
 		cfg.FitMemory(config.Memory{Bytes: cfg.MemoryBudget, Dedicated: true}, config.GuessOrigins(&cfg.Server))
@@ -328,9 +329,9 @@ func (n *Node) awaitUsers(ctx context.Context) error {
 // users, so data that was password-protected at its source could otherwise be exposed unnoticed.
 func (n *Node) logUsersOfImport() {
 	users, open := n.users.Summary()
-	n.logger.Info("an import brings no users: those of this node's settings apply", "users", users)
+	n.logger.Info("users are not imported; the users configured for this node apply", "users", users)
 	if open {
-		n.logger.Warn("clients can use the imported data without a password: see --users-file and --requirepass")
+		n.logger.Warn("the imported data is accessible without a password; see --users-file and --requirepass")
 	}
 }
 

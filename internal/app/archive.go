@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-var errNoObjectStore = errors.New("this program cannot use object storage")
+var errNoObjectStore = errors.New("this binary does not support object storage")
 
 // inBrowser is true in the WebAssembly build, which runs the simulator for the browser laboratory.
 // Because it is a constant, the linker can omit the archive code from that build.

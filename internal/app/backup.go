@@ -44,7 +44,8 @@ func (n *Node) writeRDB(ctx context.Context, w io.Writer, entries bool) error {
 		// If the cluster is unavailable, WriteRDB reports the error below.
 		meta, _ := metadata.Read(ctx, db)
 		if skipped := meta.UnknownToRedis(); len(skipped) > 0 {
-			n.logger.Warn("an RDB download contains metadata that only VegaDB loads: Redis and Valkey leave it out",
+			n.logger.Warn("an RDB download contains metadata that only VegaDB can load; Redis and "+
+				"Valkey will skip it",
 				"first", skipped[0], "count", len(skipped))
 		}
 	}

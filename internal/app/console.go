@@ -83,7 +83,7 @@ func (n *Node) report(_ context.Context, request []byte) ([]byte, error) {
 		}
 	default:
 	}
-	return nil, errors.New("this node records no statistics: it is starting, or has no admin-addr")
+	return nil, errors.New("statistics are unavailable: this node is still starting or has no admin-addr")
 }
 
 // consoleAccess returns the console's current access level. The console is disabled if clients
@@ -123,7 +123,7 @@ func (n *Node) scanMemory(ctx context.Context, user *auth.User, wanted keystats.
 	for more := true; more && err == nil; {
 		more = scan.Next(ctx)
 		if now := n.users.Current(user); now == nil || now.Rules() != user.Rules() {
-			return errors.New("your rights have changed: scan again")
+			return errors.New("your permissions have changed; restart the scan")
 		}
 		if !more || time.Since(sent) >= reportEvery {
 			err = send(scan.Report(listed))

@@ -17,7 +17,7 @@ func (n *Node) State() stats.State {
 	}
 	s = stats.State{Stopping: s.Stopping, Joining: s.Joining, Reason: n.node.Status().WhyNotReady()}
 	if s.Reason == "" && !n.users.Known() {
-		s.Reason = "waiting for the users from a majority of the nodes"
+		s.Reason = "waiting for a majority of the nodes to confirm the users"
 	}
 	s.Ready = s.Reason == ""
 	return s

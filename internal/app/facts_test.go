@@ -15,7 +15,8 @@ func TestLogRecords_HoldTheLargestValueAndStayWithinTheFormat(t *testing.T) {
 	} {
 		got := maxRecordBytes(&config.Server{LogSegmentBytes: tc.segment, MaxValueBytes: tc.value})
 		if got < tc.value+recordOverhead || got > wal.FormatRecordBytes {
-			t.Errorf("segments of %d, values of %d: records of %d bytes", tc.segment, tc.value, got)
+			t.Errorf("maxRecordBytes(segment size %d, max value size %d) = %d, want enough for the largest "+
+				"value but at most wal.FormatRecordBytes", tc.segment, tc.value, got)
 		}
 	}
 }

@@ -77,14 +77,14 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from imp
 	}
 	r, err := archive.Open(ctx, dir, c.ImportTimeline)
 	if errors.Is(err, archive.ErrFork) {
-		err = fmt.Errorf("%w\nname one with --import-timeline", err)
+		err = fmt.Errorf("%w\nchoose a timeline with --import-timeline", err)
 	}
 	if err != nil {
 		return from, err
 	}
 	plan, err := undo.FromArchive(r).Plan(ctx, undo.Latest())
 	if err != nil {
-		return from, fmt.Errorf("%w; vega-client undo --archive may restore an earlier moment", err)
+		return from, fmt.Errorf("%w; vega-client undo --archive may be able to restore an earlier point in time", err)
 	}
 	c.Logger.Info("importing " + plan.Describe())
 	if warning := plan.Warning(); warning != "" {

@@ -92,7 +92,7 @@ func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 	select {
 	case <-held:
 	case <-n.Ready():
-		t.Fatal("the recovery was not held")
+		t.Fatal("the node became ready, want its recovery to be blocked")
 	}
 	n.ports = map[string]net.Addr{"Unix socket": &net.UnixAddr{Name: cfg.UnixSocket, Net: "unix"}}
 	n.ports["client port"], _ = net.ResolveTCPAddr("tcp", n.Addr())
@@ -150,7 +150,7 @@ func TestLoading_NoRequestAtAnyPortReachesTheData(t *testing.T) {
 				}
 				got := exchange(conn, []string{"MGET", "k", "b"})
 				if strings.Join(strings.Fields(got), " ") != "precious 1" {
-					t.Errorf("after the recovery, MGET returns %q, want the stored values", got)
+					t.Errorf("MGET after recovery = %q, want the stored values", got)
 				}
 			})
 		}
@@ -167,14 +167,14 @@ func (n *startingNode) sendEveryCommand(port string, addr net.Addr) {
 		reply := exchange(conn, args)
 		switch {
 		case !needsData && strings.Contains(reply, "precious"):
-			n.t.Errorf("%q at the %s shows data: %.200q", args, port, reply)
+			n.t.Errorf("%q on the %s revealed stored data: %.200q", args, port, reply)
 		case !needsData:
 		case !strings.HasPrefix(reply, "LOADING "):
-			n.t.Errorf("%q at the %s gets %.200q, want LOADING", args, port, reply)
+			n.t.Errorf("%q on the %s = %.200q, want LOADING", args, port, reply)
 		case spec.Name != "watch":
 			reply = exchange(conn, []string{"MULTI"}, args, []string{"EXEC"})
 			if !strings.HasPrefix(reply, "OK LOADING ") || !strings.Contains(reply, "EXECABORT") {
-				n.t.Errorf("%q in a transaction at the %s gets %.200q, want LOADING and EXECABORT", args, port, reply)
+				n.t.Errorf("%q in a transaction on the %s = %.200q, want LOADING and EXECABORT", args, port, reply)
 			}
 		}
 	})
@@ -188,7 +188,7 @@ func (n *startingNode) sendLongInput(conn *redis.Conn) {
 		n.t.Fatal(err)
 	}
 	if v, err := conn.ReadValue(); !strings.Contains(flatten(v), "LOADING ") {
-		n.t.Errorf("a long inline command gets %q and the error %v, want LOADING", flatten(v), err)
+		n.t.Errorf("long inline command returned %q, %v; want LOADING", flatten(v), err)
 	}
 	commands := [][]string{
 		append([]string{"HSET", "h"}, strings.Fields(strings.Repeat("field value ", 500))...),
@@ -198,7 +198,7 @@ func (n *startingNode) sendLongInput(conn *redis.Conn) {
 		commands = append(commands, []string{"GET", "k"})
 	}
 	if reply := exchange(conn, commands...); strings.Count(reply, "LOADING ") != len(commands) {
-		n.t.Errorf("long commands and a long pipeline get %.300q, want LOADING for each", reply)
+		n.t.Errorf("replies to large commands and a long pipeline = %.300q, want LOADING for each", reply)
 	}
 }
 
@@ -222,7 +222,7 @@ func (n *startingNode) sendEveryNativeOperation(port string, addr net.Addr) {
 	payload, took, _ := wire.ParseHello(replies)
 	var hello wire.ServerHello
 	if err := hello.Decode(payload); err != nil || (hello.Status != wire.OK && hello.Status != wire.Loading) {
-		n.t.Fatalf("the hello at the %s has the status %v (%v), want OK or LOADING", port, hello.Status, err)
+		n.t.Fatalf("handshake on the %s returned status %v, error %v; want OK or LOADING", port, hello.Status, err)
 	}
 	if hello.Status == wire.Loading {
 		return
@@ -232,10 +232,10 @@ func (n *startingNode) sendEveryNativeOperation(port string, addr net.Addr) {
 		var reply wire.Response
 		payload, took, _ = wire.ParseFrame(replies, 1<<20)
 		if err := reply.Decode(payload); err != nil {
-			n.t.Fatalf("a native reply at the %s: %v", port, err)
+			n.t.Fatalf("cannot decode a native reply from the %s: %v", port, err)
 		}
 		if op := wire.Op(reply.ID); reply.Status != wire.Loading && op != wire.OpPing && op != wire.OpStats {
-			n.t.Errorf("%s at the %s gets %v, want LOADING", op, port, reply.Status)
+			n.t.Errorf("%s on the %s = %v, want LOADING", op, port, reply.Status)
 		}
 	}
 }
@@ -260,7 +260,8 @@ func (n *startingNode) requestEveryPage() {
 		body, _ := io.ReadAll(reply.Body)
 		reply.Body.Close()
 		if strings.Contains(string(body), `"precious`) || (path == "/readyz" && reply.StatusCode == http.StatusOK) {
-			n.t.Errorf("%s answers %d %.200q during recovery", request, reply.StatusCode, body)
+			n.t.Errorf("%s during recovery = %d %.200q, want no stored data and a node that is not ready",
+				request, reply.StatusCode, body)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (n *Node) startRedisCluster() error {
 	case err == nil:
 		n.redisClusterAddr = bound.String()
 	case isDefault:
-		n.logger.Warn("the Redis Cluster port stays closed: set --redis-cluster-addr to a free address, or to none",
+		n.logger.Warn("cannot open the Redis Cluster port; set --redis-cluster-addr to a free address or to none",
 			"addr", addr, "err", err)
 	default:
 		return fmt.Errorf("cannot serve clients on --redis-cluster-addr %s: %w", addr, err)
@@ -61,7 +61,7 @@ func (n *Node) startDiscovery() error {
 		return fmt.Errorf("cannot serve clients on --sentinel-addr %s: %w", n.cfg.SentinelAddr, err)
 	}
 	n.sentinelAddr = bound.String()
-	n.logger.Info("Sentinel clients can find the master without a login", "addr", n.sentinelAddr)
+	n.logger.Info("Sentinel clients can discover the master without logging in", "addr", n.sentinelAddr)
 	return nil
 }
 

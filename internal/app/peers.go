@@ -52,7 +52,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		if c.PeerAddr != config.PeerAuto {
 			return nil, fmt.Errorf("cannot serve peers on --peer-addr %s: %w", o.PeerAddr, err)
 		}
-		n.logger.Info("the usual port for peers is taken: another one is used; see --peer-addr",
+		n.logger.Info("the default peer port is in use, so another port will be used; see --peer-addr",
 			"taken", o.PeerAddr)
 		o.PeerAddr = "127.0.0.1:0"
 	}
@@ -95,7 +95,7 @@ func (n *Node) loadSecret(o *node.ClusterOptions) (err error) {
 		}
 	}
 	if o.SecretCreated {
-		n.logger.Info("created the cluster's secret: other nodes need a copy of the file", "file", path)
+		n.logger.Info("created the cluster secret; copy the file to the other nodes", "file", path)
 	}
 	o.Secret, err = transport.ReadSecret(path)
 	return err

@@ -17,6 +17,6 @@ func TestProxy_UsesTheTimeoutOfTheSettings(t *testing.T) {
 	cluster := n.newProxy(nil)
 	defer cluster.Close()
 	if got := cluster.RequestTimeout(); got != time.Minute {
-		t.Errorf("forwarded requests time out after %v", got)
+		t.Errorf("RequestTimeout() = %v, want 1m0s", got)
 	}
 }

@@ -117,7 +117,7 @@ func startGuarded(t *testing.T) *guardedCluster {
 		c.leader, c.follower = c.follower, c.leader
 	}
 	r := launch(t, app.RouterOptions{Logger: logger}, c.leader.Addr(), []func(*config.Router){loggingInAs(t, "ops", "ops")})
-	suite.Eventually(c.t, "the router", func() bool { return r.State().Ready })
+	suite.Eventually(c.t, "the router is ready", func() bool { return r.State().Ready })
 	c.ports = map[string]string{"Redis Cluster port": c.leader.RedisClusterAddr(), "client port": c.follower.Addr(), "router": r.Addr()}
 	return c
 }
@@ -229,7 +229,7 @@ func (c *guardedCluster) console(n *vegadb.Node, user string) way {
 		body, _ := json.Marshal(map[string]any{"line": line})
 		url := fmt.Sprintf("http://%s:%[1]s@%s/console/command", user, n.AdminAddr())
 		var text []byte
-		suite.Eventually(c.t, "the rate limit of the console allows a command", func() bool {
+		suite.Eventually(c.t, "the console's rate limit allows a command", func() bool {
 			reply, err := browser.Post(url, "application/json", bytes.NewReader(body))
 			if err != nil {
 				c.t.Fatal(err)
@@ -359,7 +359,7 @@ func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []st
 		args, named := shortestRequest(spec, name)
 		resolved, err := types.Table().Resolve(asBytes(args))
 		if err != nil || (spec.Keyed() && spec.Kind != command.KindEngine && !named) {
-			t.Fatalf("%q is no request with the keys of %s: %v", args, spec.FullName(), err)
+			t.Fatalf("generated request %q for %s is invalid or has no key: %v", args, spec.FullName(), err)
 		}
 		f(resolved, args, named)
 	}
@@ -405,17 +405,20 @@ func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 						checked++
 						switch reply := send(args); {
 						case allowed && denied(reply):
-							t.Errorf("%s may run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
+							t.Errorf("user %s: %q via %s = %.150q, want it to be allowed",
+								u.name, args, wayName, reply)
 						case !allowed && !denied(reply) && !unavailable(reply):
-							t.Errorf("%s must not run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
+							t.Errorf("user %s: %q via %s = %.150q, want it to be denied",
+								u.name, args, wayName, reply)
 						case denied(reply) && !namesCause(reply, u.name, spec):
-							t.Errorf("the refusal of %q to %s at the %s is %.200q", args, u.name, wayName, reply)
+							t.Errorf("denial of %q for user %s via %s = %.200q, want it to name the user, "+
+								"the command and any offending key", args, u.name, wayName, reply)
 						}
 					}
 				})
 			}
 		}
-		t.Logf("%d requests", checked)
+		t.Logf("checked %d requests", checked)
 	})
 }
 
@@ -444,7 +447,8 @@ func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 						// follows the role check.
 						!strings.Contains(text, "on all keys")
 					if refused != (u.role < least[op]) {
-						t.Errorf("%s of %s at the %s: %v %q, %v", op, u.name, port, reply.Status, reply.Body, err)
+						t.Errorf("%s by user %s on the %s = %v %q, %v; want denied = %v",
+							op, u.name, port, reply.Status, reply.Body, err, u.role < least[op])
 					}
 				}
 			}
@@ -476,7 +480,8 @@ func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
 			written, writeErr := db.Batch(ctx, &batch)
 			read, readErr := db.GetBatch(ctx, []string{"shop:1", "second"})
 			if writeErr != nil || readErr != nil || written[0].Err() != nil || read[0].Err() != nil {
-				t.Fatalf("batches at the %s: %v %v, %v %v", port, written, writeErr, read, readErr)
+				t.Fatalf("on the %s: Batch() = %v, %v and GetBatch() = %v, %v; want the first item of "+
+					"each to succeed", port, written, writeErr, read, readErr)
 			}
 			for want, err := range map[string]error{
 				`(user shop may not run 'native.GET' on the key "other")`:                                               getErr,
@@ -488,7 +493,7 @@ func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
 				"User shop has no permissions to run the 'native.HISTORY' command (it needs +get and +dump on all keys": raw(wire.OpHistory, 0, nil),
 			} {
 				if text := fmt.Sprint(err); !strings.Contains(text, want) || !strings.Contains(text, "PERMISSION_DENIED") {
-					t.Errorf("at the %s: %s, want %s", port, text, want)
+					t.Errorf("on the %s: error = %s, want PERMISSION_DENIED containing %s", port, text, want)
 				}
 			}
 		}
@@ -529,12 +534,12 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 					refusal = "a connection of its own"
 				}
 				if reply := console(request); changes && !strings.Contains(reply, refusal) {
-					t.Errorf("the console answers %q with %s, want %q", request, reply, refusal)
+					t.Errorf("console reply to %q = %s, want it to contain %q", request, reply, refusal)
 				}
 			}
 		})
 		if reply := console([]string{"GET", "key"}); !strings.Contains(reply, `"failed":false`) {
-			t.Errorf("GET: %s", reply)
+			t.Errorf("console reply to GET = %s, want success", reply)
 		}
 	})
 }
@@ -551,10 +556,10 @@ func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 			if !slices.ContainsFunc(lines, func(line string) bool {
 				return strings.Contains(line, "command="+name) && strings.Contains(line, " user=ops remote=127.0.0.")
 			}) {
-				t.Errorf("%s leaves no line: %q", what, lines)
+				t.Errorf("%s produced no audit line with the user and address; log: %q", what, lines)
 			}
 			if strings.Contains(strings.Join(lines, " "), "hunter2") {
-				t.Errorf("%s logs a password: %q", what, lines)
+				t.Errorf("%s logged a password: %q", what, lines)
 			}
 		}
 		for wayName, send := range c.ways("ops") {
@@ -563,7 +568,7 @@ func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 				args := strings.Fields(line)
 				if reply := send(args); !unavailable(reply) && !strings.Contains(reply, "only commands with keys") {
 					spec, _ := types.Table().Resolve(asBytes(args))
-					logged(line+" at the "+wayName, spec.FullName())
+					logged(line+" via "+wayName, spec.FullName())
 				}
 			}
 		}
@@ -571,7 +576,7 @@ func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 			if err := c.open(addr, "ops").Flush(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			logged("FLUSH at the "+port, "native.FLUSH")
+			logged("FLUSH via "+port, "native.FLUSH")
 		}
 		change := wire.AdminRequest{Op: wire.AdminUsers, Document: "hunter2"}
 		// The request is rejected, but the attempt must still be logged.
@@ -592,7 +597,7 @@ func TestAudit_HasTheChangesOfAStandbyButNotTheReportsOfItsFollower(t *testing.T
 		}
 		log := strings.Join(c.takeLog(), "\n")
 		if strings.Count(log, "command=native.admin") != 1 || !strings.Contains(log, ` subject="standby off" `) {
-			t.Errorf("want one line, about standby off:\n%s", log)
+			t.Errorf("want exactly one audit line, for \"standby off\"; log:\n%s", log)
 		}
 	})
 }
@@ -615,11 +620,12 @@ func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 				anyNode := wayName == "Redis Cluster port, native"
 				missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
 				if missing || strings.Contains(reply, "secret") {
-					t.Errorf("%s at the %s: %s", list, wayName, reply)
+					t.Errorf("PUBSUB %s via %s = %s, want the channel shop:news but not the channel secret",
+						list, wayName, reply)
 				}
 			}
 			if reply := send([]string{"PUBSUB", "NUMSUB", "secret"}); !denied(reply) && !unavailable(reply) {
-				t.Errorf("NUMSUB at the %s: %s", wayName, reply)
+				t.Errorf("PUBSUB NUMSUB secret via %s = %s, want it to be denied", wayName, reply)
 			}
 		}
 	})

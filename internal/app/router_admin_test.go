@@ -59,7 +59,7 @@ func TestAdmin_ServerReportsTheStateOfTheRouter(t *testing.T) {
 		}
 		for _, w := range want {
 			if !strings.Contains(body, w) {
-				t.Errorf("%s does not contain %q:\n%s", path, w, body)
+				t.Errorf("response to GET %s does not contain %q:\n%s", path, w, body)
 			}
 		}
 	}
@@ -73,9 +73,10 @@ func TestAdmin_ServerReportsTheStateOfTheRouter(t *testing.T) {
 func TestAdmin_WithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
 	r := startRouter(t, nil, withAdmin)
 	if code, _ := r.get("/healthz"); code != http.StatusOK {
-		t.Error(code)
+		t.Errorf("GET /healthz = %d, want 200", code)
 	}
-	r.eventually("the reason is known", func() bool { return r.Proxy().Err() != proxy.ErrNotConnected })
+	r.eventually("the first connection attempt has failed",
+		func() bool { return r.Proxy().Err() != proxy.ErrNotConnected })
 	if code, body := r.get("/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "no cluster in this test") {
 		t.Errorf("GET /readyz = %d %s, want 503 with the connection error", code, body)
 	}
@@ -102,11 +103,11 @@ func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	_, metrics := r.get("/metrics")
 	named := regexp.MustCompile(`vegadb_router_[a-z_]+`).FindAllString(string(text), -1)
 	if len(named) == 0 {
-		t.Error("docs/router.md names no metric")
+		t.Error("docs/router.md does not mention any metric")
 	}
 	for _, name := range named {
 		if !strings.Contains(metrics, "# TYPE "+name+" ") {
-			t.Errorf("docs/router.md names %s, which does not exist", name)
+			t.Errorf("docs/router.md mentions %s, which the router does not export", name)
 		}
 	}
 	// Conversely, every exported metric must be documented, either in router.md or as a node metric
@@ -118,7 +119,7 @@ func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	text = append(text, bytes.ReplaceAll(ofNodes, []byte("vegadb_"), []byte("vegadb_router_"))...)
 	for _, m := range regexp.MustCompile(`# TYPE (vegadb_router_[a-z_]+) `).FindAllStringSubmatch(metrics, -1) {
 		if !strings.Contains(string(text), "`"+m[1]+"`") && !strings.Contains(string(text), "`"+m[1]+"{") {
-			t.Errorf("docs/router.md does not name %s", m[1])
+			t.Errorf("metric %s is not documented in docs/router.md or docs/metrics.md", m[1])
 		}
 	}
 }

@@ -95,18 +95,18 @@ func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	c.Want("-NOPERM User app has no permissions to run the 'flushall' command", "FLUSHALL")
 	c.Send("KEYS *")
 	if got := c.Next(); !strings.Contains(got, "app:1") || strings.Contains(got, "other") {
-		t.Errorf("KEYS: %q", got)
+		t.Errorf("KEYS * = %q, want only keys that start with app:", got)
 	}
 	c.Want("+RESET", "RESET")
 	c.Want("-NOAUTH Authentication required.", "GET k")
 	c.Send("HELLO 3 AUTH ops secret SETNAME me")
 	if got := c.Next(); !strings.Contains(got, "proto 3") {
-		t.Errorf("HELLO: %q", got)
+		t.Errorf("HELLO 3 = %q, want a reply with proto 3", got)
 	}
 	c.Want("+OK", "FLUSHALL")
 	c.Want("me", "CLIENT GETNAME")
 	if n := r.Server().Stats().AuthFailures; n != 1 {
-		t.Errorf("%d failures", n)
+		t.Errorf("AuthFailures = %d, want 1", n)
 	}
 }
 
@@ -116,10 +116,10 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 		return client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Username: name, Password: password})
 	}
 	if _, err := open("", ""); err == nil {
-		t.Error("no login succeeded")
+		t.Error("Open() without credentials succeeded, want an error")
 	}
 	if _, err := open("app", "wrong"); err == nil {
-		t.Error("a wrong password was accepted")
+		t.Error("Open() with a wrong password succeeded, want an error")
 	}
 	ops, err := open("ops", "secret")
 	if err != nil {
@@ -144,7 +144,7 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	}
 	_, err = app.Get(t.Context(), "other")
 	if got := status(err); got != "PERMISSION_DENIED" {
-		t.Errorf("another's key: %s", got)
+		t.Errorf("Get() of a key outside the user's prefix = %s, want PERMISSION_DENIED", got)
 	}
 	results, err := app.GetBatch(t.Context(), []string{"app:1", "other", "app:none"})
 	if err != nil || status(results[0].Err()) != "<nil>" || status(results[1].Err()) != "PERMISSION_DENIED" || status(results[2].Err()) != "NOT_FOUND" {
@@ -153,19 +153,19 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	found := 0
 	for e, err := range app.Scan(t.Context()) {
 		if err != nil || !strings.HasPrefix(e.Key, "app:") || string(e.Value) != "v" {
-			t.Errorf("scan: %v %q", err, e.Key)
+			t.Errorf("Scan() yielded error %v, key %q; want only app: keys with their values", err, e.Key)
 		}
 		found++
 	}
 	if found != 2 {
-		t.Errorf("scan: %d", found)
+		t.Errorf("Scan() returned %d keys, want 2", found)
 	}
 	if got := status(app.Flush(t.Context())); got != "PERMISSION_DENIED" {
-		t.Errorf("flush: %s", got)
+		t.Errorf("Flush() = %s, want PERMISSION_DENIED", got)
 	}
 	_, err = app.DoRaw(t.Context(), [][]byte{[]byte("GET"), []byte("other")}, true, 2)
 	if got := status(err); got != "PERMISSION_DENIED" {
-		t.Errorf("do: %s", got)
+		t.Errorf("DoRaw(GET other) = %s, want PERMISSION_DENIED", got)
 	}
 	// Functions are shared by all users, so app must not be able to delete them.
 	for _, command := range []string{"FUNCTION FLUSH", "FUNCTION DELETE all"} {
@@ -195,7 +195,7 @@ func TestAuth_RouterHasTheUsersOfTheClusterOrDoesNotServe(t *testing.T) {
 				r.dial().Want("-LOADING "+auth.ErrLoading.Text, command)
 			}
 			if r.State().Ready {
-				t.Error("the router is ready")
+				t.Error("State().Ready = true, want false while the router cannot read the users")
 			}
 		}
 		wantLoading(launch(t, app.RouterOptions{}, node.Addr(), nil))
@@ -236,7 +236,7 @@ func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 		t.Errorf("AUTH = %q, want \"too many failed logins\"", got)
 	}
 	if n := r.Server().Stats().AuthLockouts; n != 1 {
-		t.Errorf("%d refusals by the limit are counted, want 1", n)
+		t.Errorf("AuthLockouts = %d, want 1", n)
 	}
 }
 
@@ -341,15 +341,15 @@ func TestAuth_SettingsThatNameBadFilesAreRefused(t *testing.T) {
 		change func(*config.Router)
 		want   string
 	}{
-		"no password file":   {func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = "u", empty+"x" }, "cluster-password-file"},
-		"an empty password":  {func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = "u", empty }, "empty"},
-		"no CA":              {func(s *config.Router) { s.ClusterTLSCA = empty + "x" }, "cluster-tls-ca"},
-		"a CA without one":   {func(s *config.Router) { s.ClusterTLSCA = empty }, "no PEM certificate"},
-		"no certificate":     {func(s *config.Router) { s.ClusterTLS, s.ClusterTLSCert, s.ClusterTLSKey = true, empty, empty }, "cluster-tls-cert"},
-		"a front without it": {func(s *config.Router) { s.Front.TLSCert, s.Front.TLSKey = empty, empty }, "certificate"},
-		"a used port":        {func(s *config.Router) { s.Front.Addr = usedPort(t) }, "--addr"},
-		"a used admin port":  {func(s *config.Router) { s.Front.AdminAddr = usedPort(t) }, "--admin-addr"},
-		"no cluster":         {func(s *config.Router) { s.Cluster = "" }, "--cluster"},
+		"no password file":  {func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = "u", empty+"x" }, "cluster-password-file"},
+		"empty password":    {func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = "u", empty }, "empty"},
+		"no CA":             {func(s *config.Router) { s.ClusterTLSCA = empty + "x" }, "cluster-tls-ca"},
+		"empty CA file":     {func(s *config.Router) { s.ClusterTLSCA = empty }, "no PEM certificate"},
+		"no certificate":    {func(s *config.Router) { s.ClusterTLS, s.ClusterTLSCert, s.ClusterTLSKey = true, empty, empty }, "cluster-tls-cert"},
+		"bad server cert":   {func(s *config.Router) { s.Front.TLSCert, s.Front.TLSKey = empty, empty }, "certificate"},
+		"port in use":       {func(s *config.Router) { s.Front.Addr = usedPort(t) }, "--addr"},
+		"admin port in use": {func(s *config.Router) { s.Front.AdminAddr = usedPort(t) }, "--admin-addr"},
+		"no cluster":        {func(s *config.Router) { s.Cluster = "" }, "--cluster"},
 	} {
 		s := config.DefaultRouter()
 		s.Front.Addr = "127.0.0.1:0"
@@ -361,7 +361,8 @@ func TestAuth_SettingsThatNameBadFilesAreRefused(t *testing.T) {
 			r.Close(t.Context())
 		}
 		if err == nil || !strings.Contains(err.Error(), tc.want) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: %v, want an error with %q", name, err, tc.want)
+			t.Errorf("%s: StartRouter() error = %v, want one that contains %q and omits the password",
+				name, err, tc.want)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestMultiKeyCommands_TravelWholeAndOnlyWritesGoToTheCoordinator(t *testing.
 		across = append(across, req.OpFlags&wire.CommandAcross != 0)
 	}
 	if got := fmt.Sprint(across, f.turned.Load()); got != "[true false false] 0" {
-		t.Errorf("requests for the coordinator, and refusals: %s", got)
+		t.Errorf("coordinator flags and redirect count = %s, want [true false false] 0", got)
 	}
 }
 
@@ -44,7 +44,7 @@ func TestMultiKeyCommands_GoToTheCoordinatorIfASplitHasSeparatedTheirKeys(t *tes
 	c.Want("+OK", "MSET a 1 b 2 foo 3")
 	c.Want([]any{"1", "2", "3"}, "MGET a b foo")
 	if n := f.turned.Load(); n != 1 {
-		t.Errorf("%d refusals", n)
+		t.Errorf("got %d redirects to the coordinator, want 1", n)
 	}
 }
 
@@ -69,13 +69,14 @@ func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) 
 	c.SendAll(lines...)
 	for i := range lines {
 		if got := c.Next(); got != strconv.Itoa(i+1) {
-			t.Fatalf("script %d: %s", i, got)
+			t.Fatalf("reply to script %d = %s, want %d", i, got, i+1)
 		}
 	}
 	c.Want(want.String(), "GET k")
 	before := f.turned.Load()
 	c.Want(1, "EVAL "+crossPartitionScript+" 1 other x")
 	if before == 0 || f.turned.Load() != before {
-		t.Errorf("%d refusals in the pipeline, and %d of a known script", before, f.turned.Load()-before)
+		t.Errorf("got %d redirects during the pipeline and %d afterward for the same script, want at least 1 and 0",
+			before, f.turned.Load()-before)
 	}
 }

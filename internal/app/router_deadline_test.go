@@ -22,7 +22,7 @@ func TestScript_OfANativeClientGetsRequestTimeoutAtMost(t *testing.T) {
 	left := make(chan time.Duration, 1)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if want := wire.FlagDeadline | wire.FlagTimeLimit; req.Flags&want != want {
-			t.Errorf("the script has the flags %#x, want a time limit", req.Flags)
+			t.Errorf("request flags = %#x, want FlagDeadline and FlagTimeLimit", req.Flags)
 		}
 		left <- time.Duration(req.DeadlineMs) * time.Millisecond
 		reply.Body = []byte(":1\r\n")
@@ -42,6 +42,6 @@ func TestScript_OfANativeClientGetsRequestTimeoutAtMost(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := <-left; got <= 0 || got > timeout {
-		t.Errorf("the script may run for %v", got)
+		t.Errorf("script time limit = %v, want a positive duration of at most %v", got, timeout)
 	}
 }

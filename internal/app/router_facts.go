@@ -32,11 +32,11 @@ type RouterFacts struct {
 // routerCluster describes the router's view of the cluster.
 type routerCluster struct {
 	ID            string `json:"id"`
-	Epoch         uint64 `json:"epoch" metric:"cluster_epoch" help:"Version of the topology."`
-	Nodes         int    `json:"nodes" metric:"cluster_nodes" help:"Nodes of the cluster."`
-	NodesDown     int    `json:"nodes_down" metric:"cluster_nodes_down" help:"Nodes that are marked as down."`
-	Partitions    int    `json:"partitions" metric:"cluster_partitions" help:"Partitions of the cluster."`
-	WithoutLeader int    `json:"partitions_without_leader" metric:"cluster_partitions_without_leader" help:"Partitions without a known leader."`
+	Epoch         uint64 `json:"epoch" metric:"cluster_epoch" help:"Version of the cluster topology."`
+	Nodes         int    `json:"nodes" metric:"cluster_nodes" help:"Number of nodes in the cluster."`
+	NodesDown     int    `json:"nodes_down" metric:"cluster_nodes_down" help:"Number of nodes marked as down."`
+	Partitions    int    `json:"partitions" metric:"cluster_partitions" help:"Number of partitions in the cluster."`
+	WithoutLeader int    `json:"partitions_without_leader" metric:"cluster_partitions_without_leader" help:"Number of partitions with no known leader."`
 }
 
 // State reports whether the router is ready to execute requests and, if it is not, why.
@@ -46,11 +46,11 @@ func (r *Router) State() stats.State {
 		firstLine, _, _ := strings.Cut(err.Error(), "\n")
 		s.What = "waiting for the cluster: " + strings.TrimSpace(firstLine)
 	} else if !r.users.Known() {
-		s.What = "waiting for the users of the cluster; the log says why"
+		s.What = "waiting for the cluster's users; see the log for details"
 	} else if address := r.proxy.UnreachableLeader(); address != "" {
 		s.Reason = "this router cannot reach the node at " + address + ", which leads a partition"
 	} else if r.proxy.ProofAge() > nodeapi.CutOffAfter {
-		s.Reason = "this router is cut off: it reaches no leader of any partition; see vega-client cluster status"
+		s.Reason = "this router is isolated: it cannot reach any partition leader; see vega-client cluster status"
 	}
 	s.Ready = s.What == "" && s.Reason == ""
 	return s
@@ -82,9 +82,9 @@ func (r *Router) Facts() RouterFacts {
 func (r *Router) report(s admin.Scrape) {
 	f := r.Facts()
 	s.Fields(f)
-	s.Gauge("build_info", "Always 1; the labels say which version runs.", 1,
+	s.Gauge("build_info", "Always 1. The labels identify the running version.", 1,
 		"version", f.Router.Version, "go_version", runtime.Version())
 	if f.Cluster != nil {
-		s.Gauge("cluster_info", "Always 1; the label says which cluster it is.", 1, "cluster_id", f.Cluster.ID)
+		s.Gauge("cluster_info", "Always 1. The label identifies the cluster.", 1, "cluster_id", f.Cluster.ID)
 	}
 }

@@ -19,13 +19,13 @@ import (
 func commandArgs(t testing.TB, req *wire.Request) (args []string, proto int) {
 	var in wire.CommandArgs
 	if err := in.Decode(req.Body); err != nil {
-		t.Errorf("COMMAND cannot be decoded: %v", err)
+		t.Errorf("cannot decode COMMAND request: %v", err)
 		return nil, 2
 	}
 	for {
 		arg, ok, err := in.Next()
 		if err != nil {
-			t.Errorf("COMMAND cannot be decoded: %v", err)
+			t.Errorf("cannot decode COMMAND argument: %v", err)
 		}
 		if !ok {
 			return args, int(in.RESPVersion)
@@ -49,7 +49,7 @@ func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
 		writes = false
 	}
 	if storesReply := writes || req.OpFlags&wire.CommandJob != 0; storesReply != req.Writes() {
-		f.t.Errorf("%q was sent with the flag reads %v", commands, !req.Writes())
+		f.t.Errorf("%q was sent with read flag = %v, want the opposite", commands, !req.Writes())
 	}
 	for i, args := range commands {
 		// A cross-partition bundle is sent to its first key's partition, so each later command has
@@ -123,7 +123,7 @@ func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byt
 	}
 	if keys := spec.KeysOf(raw); keys.Len() > 0 && f.shown == nil {
 		if p := f.slots.Of(keys.At(0)); p != partition {
-			f.t.Errorf("%q came to partition %d, its first key is in %d", args, partition, p)
+			f.t.Errorf("%q was sent to partition %d, want partition %d, which owns its first key", args, partition, p)
 		}
 	}
 	value := ""
@@ -158,7 +158,7 @@ func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byt
 	case "eval":
 		// The fake ignores the script's source and appends the script's one argument to its key.
 		if len(args) != 5 {
-			w.Errorf("ERR", "the fake does not know '%s'", args[0])
+			w.Errorf("ERR", "the fake does not implement '%s'", args[0])
 			break
 		}
 		f.data[args[3]] += args[4]
@@ -188,7 +188,7 @@ func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byt
 		}
 		w.OK()
 	default:
-		w.Errorf("ERR", "the fake does not know '%s'", args[0])
+		w.Errorf("ERR", "the fake does not implement '%s'", args[0])
 	}
 	return w.Buf
 }

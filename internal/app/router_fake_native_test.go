@@ -74,7 +74,7 @@ func (f *fakeProxyClient) one(
 	lim := wire.DefaultLimits()
 	check := func(key []byte) string {
 		if p := f.slots.Of(key); p != partition {
-			f.t.Errorf("%v of %q came to partition %d, the key is in %d", op, key, partition, p)
+			f.t.Errorf("%v for key %q was sent to partition %d, want partition %d", op, key, partition, p)
 		}
 		return string(key)
 	}
@@ -120,7 +120,7 @@ func (f *fakeProxyClient) one(
 	case wire.OpPersist:
 		check(body)
 	default:
-		f.t.Errorf("%v came to the cluster", op)
+		f.t.Errorf("unexpected operation %v was forwarded to the cluster", op)
 		return wire.Unsupported, 0, nil
 	}
 	f.version++
@@ -135,7 +135,7 @@ func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limit
 		return nil, err
 	}
 	if partitionOf(scan.Cursor) != partition {
-		f.t.Errorf("cursor %#x came to partition %d", scan.Cursor, partition)
+		f.t.Errorf("cursor %#x was sent to partition %d, want the partition that it encodes", scan.Cursor, partition)
 	}
 	var keys []string
 	for key := range f.data {

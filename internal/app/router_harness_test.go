@@ -74,7 +74,7 @@ func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *
 	}
 	r := launch(t, app.RouterTo(open, 10*time.Millisecond), "fake:1", change)
 	if b != nil {
-		r.eventually("the cluster is reached", func() bool { return r.State().Ready })
+		r.eventually("the router has connected to the cluster", func() bool { return r.State().Ready })
 	}
 	return r
 }
@@ -104,20 +104,20 @@ func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*co
 		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if err := r.Close(ctx); err != nil {
-			t.Errorf("close: %v", err)
+			t.Errorf("Close() = %v, want nil", err)
 		}
 		if tr.cutOff {
 			return
 		}
 		if n := r.Server().Stats().InFlight; n != 0 {
-			t.Errorf("%d requests are counted as in flight behind the end", n)
+			t.Errorf("InFlight after Close = %d, want 0", n)
 		}
 		if n := r.Server().Stats().OutputBytes; n != 0 {
-			t.Errorf("%d bytes of replies are counted as held behind the end", n)
+			t.Errorf("OutputBytes after Close = %d, want 0", n)
 		}
 		for p := range metrics.Protocols {
 			if n := r.Server().Stats().Connections[p.String()]; n != 0 {
-				t.Errorf("%d connections of protocol %s are counted behind the end", n, p)
+				t.Errorf("%d %s connections are still counted after Close, want 0", n, p)
 			}
 		}
 	})

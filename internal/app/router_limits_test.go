@@ -22,8 +22,8 @@ import (
 // released all of that connection's requests and replies.
 func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 	r.t.Helper()
-	r.eventually("a connection is closed for "+reason.String(), func() bool { return r.Server().Stats().Closed[reason.String()] == 1 })
-	r.eventually("its requests and replies are released", func() bool {
+	r.eventually("a connection is closed with reason "+reason.String(), func() bool { return r.Server().Stats().Closed[reason.String()] == 1 })
+	r.eventually("the connection's requests and replies are released", func() bool {
 		st := r.Server().Stats()
 		return st.InFlight == 0 && st.OutputBytes == 0
 	})
@@ -45,7 +45,7 @@ func TestLimits_ClientThatWaitsForAReplyIsNotIdle(t *testing.T) {
 		}
 		close(b.release)
 		if got := c.Next(); got != "(nil)" {
-			t.Errorf("the delayed reply is %q, want (nil)", got)
+			t.Errorf("delayed GET = %q, want (nil)", got)
 		}
 		c.WantClosed()
 	})
@@ -83,10 +83,10 @@ func TestLimits_ManyConcurrentLargeReadsAreThrottledAndNotDisconnected(t *testin
 		go c.Write(sent)
 		for i := range 100 {
 			if got := c.Next(); len(got) != 1<<20 {
-				t.Fatalf("reply %d has %d bytes", i, len(got))
+				t.Fatalf("reply %d has %d bytes, want 1 MiB", i, len(got))
 			}
 			if held := r.Server().Stats().OutputBytes; held > 16<<20 {
-				t.Fatalf("%d bytes are held", held)
+				t.Fatalf("OutputBytes = %d, want at most 16 MiB", held)
 			}
 		}
 	})
@@ -105,7 +105,7 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	c := r.dial()
 	go c.Write(sent)
 	b.wait(t)
-	r.eventually("the later replies of the first window wait", func() bool {
+	r.eventually("the first window of replies is buffered", func() bool {
 		return r.Server().Stats().OutputBytes >= 7<<20
 	})
 	other := r.dial()
@@ -114,12 +114,12 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 		other.Want(nil, "GET small")
 	}
 	if held := r.Server().Stats().OutputBytes; held > 8<<20 {
-		t.Errorf("%d bytes are held", held)
+		t.Errorf("OutputBytes = %d, want at most 8 MiB", held)
 	}
 	close(b.release)
 	for i := range 40 {
 		if got := c.Next(); len(got) != 1<<20 {
-			t.Fatalf("reply %d has %d bytes", i, len(got))
+			t.Fatalf("reply %d has %d bytes, want 1 MiB", i, len(got))
 		}
 	}
 }
@@ -130,15 +130,15 @@ func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 	r := startRouter(t, f, narrowOutput)
 	c := r.dial()
 	go c.Write(sent)
-	r.eventually("the router waits for the peer", func() bool { return r.Server().Stats().InFlight == 0 && r.Server().Stats().OutputBytes > 1<<20 })
+	r.eventually("the router is waiting for the client to read", func() bool { return r.Server().Stats().InFlight == 0 && r.Server().Stats().OutputBytes > 1<<20 })
 	if held := r.Server().Stats().OutputBytes; held > 16<<20 {
-		t.Errorf("%d bytes are held", held)
+		t.Errorf("OutputBytes = %d, want at most 16 MiB", held)
 	}
 	r.dial().Want("+PONG", "PING")
 	// Close the client first. Otherwise the router could start more of its requests during
 	// shutdown.
 	c.Close()
-	r.eventually("the connection's requests have ended", func() bool {
+	r.eventually("the connection's requests have finished", func() bool {
 		stats := r.Server().Stats()
 		return stats.InFlight == 0 && stats.OutputBytes == 0
 	})
@@ -164,7 +164,7 @@ func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 	}
 	close(b.release)
 	r.wantClosedFor(metrics.ClosedOutputLimit)
-	r.eventually("the log names the reason", func() bool {
+	r.eventually("the reason is logged", func() bool {
 		return strings.Contains(r.log.String(), "output-limit is 16777216")
 	})
 }
@@ -182,7 +182,7 @@ func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 	b.wait(t)
 	close(b.release)
 	if got := c.Next(); got != "(nil)" {
-		t.Errorf("the delayed reply is %q, want (nil)", got)
+		t.Errorf("delayed GET = %q, want (nil)", got)
 	}
 	for range n {
 		if got := c.Next(); got != "PONG" {
@@ -214,7 +214,7 @@ func TestLimits_SlowReaderGetsEveryReply(t *testing.T) {
 	}()
 	for i := range n {
 		if got := c.Next(); len(got) != 1<<20 {
-			t.Fatalf("reply %d has %d bytes", i, len(got))
+			t.Fatalf("reply %d has %d bytes, want 1 MiB", i, len(got))
 		}
 	}
 }
@@ -239,7 +239,7 @@ func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 		t.Errorf("PING on another connection = %q, want PONG", got)
 	}
 	if n := f.most.Load(); n > 3 {
-		t.Errorf("%d requests were under way", n)
+		t.Errorf("peak concurrent requests = %d, want at most 3", n)
 	}
 	close(b.release)
 	for range 10 {
@@ -247,7 +247,7 @@ func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 	}
 	other.Next()
 	if n := f.most.Load(); n > 3 {
-		t.Errorf("%d requests were under way", n)
+		t.Errorf("peak concurrent requests = %d, want at most 3", n)
 	}
 }
 
@@ -262,7 +262,7 @@ func TestLimits_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	close(b.release)
 	for _, want := range []string{"OK", "v", "PONG"} {
 		if got := c.Next(); got != want {
-			t.Errorf("%q, want %q", got, want)
+			t.Errorf("reply = %q, want %q", got, want)
 		}
 	}
 	c.WantClosed()
@@ -281,7 +281,7 @@ func TestLimits_ResetConnectionFinishesItsCommands(t *testing.T) {
 	c.Conn.(orderedConn).Conn.(*net.TCPConn).SetLinger(0)
 	c.Close()
 	close(b.release)
-	r.eventually("nothing is under way", func() bool { return r.Server().Stats().InFlight == 0 && r.connections() == 0 })
+	r.eventually("no requests or connections remain", func() bool { return r.Server().Stats().InFlight == 0 && r.connections() == 0 })
 	r.dial().Want("last", "GET k")
 }
 
@@ -316,7 +316,7 @@ func TestClose_AnswersRequestsInFlightAndAcceptsNoMore(t *testing.T) {
 	close(b.release)
 	for _, want := range []string{"OK", "v"} {
 		if got := c.Next(); got != want {
-			t.Errorf("%q, want %q", got, want)
+			t.Errorf("reply = %q, want %q", got, want)
 		}
 	}
 	c.WantClosed()
@@ -336,7 +336,7 @@ func TestClose_DoesNotWaitForever(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	if err := r.Close(ctx); err == nil {
-		t.Error("closed without an error though a request was under way")
+		t.Error("Close() = nil with a request still in flight, want an error")
 	}
 	r.cutOff = true
 	c.WantClosed()

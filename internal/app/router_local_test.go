@@ -49,14 +49,14 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	} {
 		c.Send(line)
 		if got := c.Next(); !strings.Contains(got, want) {
-			t.Errorf("%s: %q does not contain %q", line, got, want)
+			t.Errorf("%s = %q, want it to contain %q", line, got, want)
 		}
 	}
 	c.Want("+RESET", "RESET")
 	c.Want(nil, "CLIENT GETNAME")
 	c.Send("CLIENT INFO")
 	if got := c.Next(); !strings.Contains(got, " lib-name=x ") {
-		t.Errorf("the library is forgotten after RESET: %q", got)
+		t.Errorf("CLIENT INFO after RESET = %q, want it to still contain lib-name=x", got)
 	}
 	c.Want("+OK", "QUIT")
 	c.WantClosed()
@@ -85,7 +85,7 @@ func TestRouter_EveryCommandIsAnsweredOrRefused(t *testing.T) {
 		c := r.dial()
 		c.Send(args(spec))
 		if got := c.Next(); got == "" {
-			t.Errorf("%s: an empty reply", args(spec))
+			t.Errorf("%s returned an empty reply, want a result or an error", args(spec))
 		}
 		c.Close()
 	}
@@ -123,7 +123,7 @@ func TestScan_FindsEveryKeyOnceAndOnlyThose(t *testing.T) {
 		cursor := "0"
 		for calls := 0; ; calls++ {
 			if calls > 3000 {
-				t.Fatalf("SCAN %s does not end", tc.options)
+				t.Fatalf("SCAN %s did not finish within 3000 calls", tc.options)
 			}
 			c.Send("SCAN " + cursor + " " + tc.options)
 			next, keys, _ := strings.Cut(strings.Trim(c.Next(), "[]"), " [")
@@ -135,7 +135,8 @@ func TestScan_FindsEveryKeyOnceAndOnlyThose(t *testing.T) {
 		}
 		slices.Sort(found)
 		if n := len(slices.Compact(slices.Clone(found))); n != tc.want || len(found) != n {
-			t.Errorf("SCAN %s: %d keys, %d different, want %d", tc.options, len(found), n, tc.want)
+			t.Errorf("SCAN %s returned %d keys (%d distinct), want %d with no duplicates",
+				tc.options, len(found), n, tc.want)
 		}
 	}
 	c.Want("-ERR invalid cursor", "SCAN x")
@@ -146,7 +147,7 @@ func TestScan_FindsEveryKeyOnceAndOnlyThose(t *testing.T) {
 	c.Want(1000, "DBSIZE")
 	c.Send("KEYS user:*")
 	if keys := strings.Fields(strings.Trim(c.Next(), "[]")); len(keys) != 500 {
-		t.Errorf("KEYS: %d", len(keys))
+		t.Errorf("KEYS user:* returned %d keys, want 500", len(keys))
 	}
 	c.Want("+OK", "FLUSHALL")
 	c.Want(0, "DBSIZE")
@@ -169,11 +170,12 @@ func TestRouter_WithoutAClusterClientsGetAnError(t *testing.T) {
 	for _, line := range []string{"PING", "GET k", "MGET a b c d e", "DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL"} {
 		c.Want("-LOADING "+auth.ErrLoading.Text, line)
 	}
-	r.eventually("the failure is known", func() bool { return strings.Contains(r.State().What, "no cluster in this test") })
+	r.eventually("State reports the connection error", func() bool { return strings.Contains(r.State().What, "no cluster in this test") })
 	if s := r.State(); s.Ready {
 		t.Errorf("State() = %+v, want not Ready", s)
 	}
-	r.eventually("it is logged", func() bool { return strings.Contains(r.log.String(), "cannot be reached") })
+	r.eventually("the connection error is logged",
+		func() bool { return strings.Contains(r.log.String(), "cannot be reached") })
 }
 
 // When the first write in a pipeline times out, the later writes to the same key must fail without
@@ -188,11 +190,11 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 	began := time.Now()
 	c.SendAll(append(slices.Repeat([]string{"GETSET slow v"}, 100), "PING")...) // one request each
 	if got := c.Next(); got != "-ERR "+wire.Timeout.Description() {
-		t.Errorf("the first GETSET = %q, want a timeout", got)
+		t.Errorf("first GETSET = %q, want a timeout", got)
 	}
 	for range 99 {
 		if got := c.Next(); !strings.HasSuffix(got, "this one was not executed") {
-			t.Errorf("a GETSET after the timeout = %q, want \"this one was not executed\"", got)
+			t.Errorf("GETSET after the timeout = %q, want an error saying that it was not executed", got)
 		}
 	}
 	// If each command waited for its own timeout, the pipeline would take 30 seconds.
@@ -203,7 +205,7 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 		t.Errorf("PING = %q, want PONG", got)
 	}
 	if n := len(b.waiting); n > 20 {
-		t.Errorf("%d requests for the key were sent", n)
+		t.Errorf("%d requests for the key reached the cluster, want at most 20", n)
 	}
 }
 

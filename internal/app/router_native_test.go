@@ -55,7 +55,7 @@ func (c *frames) more() {
 	buf := make([]byte, 64<<10)
 	n, err := c.Read(buf)
 	if err != nil {
-		c.t.Fatalf("behind %q: %v", c.buf, err)
+		c.t.Fatalf("read failed with %q buffered: %v", c.buf, err)
 	}
 	c.buf = append(c.buf, buf[:n]...)
 }
@@ -105,14 +105,14 @@ func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Facts().Router.ID ||
 		h.Features != wire.FeatureSessions ||
 		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 4096 || int64(h.TimeMs) < before || h.ServerVersion != vegadb.Build() {
-		t.Errorf("the handshake reply is %+v, want the cluster's id and limits, and the router's id, time and build", h)
+		t.Errorf("server hello = %+v, want the cluster's ID and limits and the router's ID, time and build", h)
 	}
 	if c := r.native(); c.ask(wire.Request{Op: wire.OpPing, ID: 3, Body: []byte("x")}).ID != 3 {
-		t.Error("the reply has another id")
+		t.Error("the PING reply's ID does not match the request's ID")
 	}
 	without := startRouter(t, nil)
 	if h := without.native().hello; h.Status != wire.Loading || h.Message == "" {
-		t.Errorf("without a cluster: %+v", h)
+		t.Errorf("server hello without a cluster = %+v, want LOADING with a message", h)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 	got := c.ask(want)
 	if got.ID != 99 || got.Status != wire.OK || got.Version == 0 || got.Term == 0 || got.Index == 0 || got.SyncNs != 3 ||
 		got.Flags != wire.ReplyVersion|wire.ReplyReceipt|wire.ReplyIndex|wire.ReplyTiming {
-		t.Errorf("reply %+v", got)
+		t.Errorf("reply = %+v, want OK with ID 99, a version, a receipt and timings", got)
 	}
 	f.mu.Lock()
 	sent := f.requests[0]
@@ -148,15 +148,15 @@ func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 	want.ID = 0
 	sent.ID = 0
 	if string(sent.Body) != string(want.Body) {
-		t.Errorf("body %q, want %q", sent.Body, want.Body)
+		t.Errorf("forwarded body = %q, want %q", sent.Body, want.Body)
 	}
 	sent.Body = nil
 	want.Body = nil
 	if fmt.Sprint(sent) != fmt.Sprint(want) {
-		t.Errorf("sent %+v\nwant %+v", sent, want)
+		t.Errorf("forwarded request = %+v, want %+v", sent, want)
 	}
 	if d := time.Duration(left.Load()); d > 100*time.Second || d < 90*time.Second {
-		t.Errorf("%v were left of the deadline", d)
+		t.Errorf("time until the forwarded deadline = %v, want between 90s and 100s", d)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestNative_EveryNativeOperationIsAnswered(t *testing.T) {
 	}
 	other := f.keyIn(0, 0)
 	if strings.Compare(other, "k") == 0 {
-		t.Fatal("choose other keys")
+		t.Fatal(`the generated key collides with "k"; the test needs distinct keys`)
 	}
 	for i, tc := range []struct {
 		req    wire.Request
@@ -214,16 +214,18 @@ func TestNative_EveryNativeOperationIsAnswered(t *testing.T) {
 		tc.req.ID = uint32(i + 1)
 		got := c.ask(tc.req)
 		if got.ID != tc.req.ID || got.Status != tc.status || string(got.Body) != tc.body {
-			t.Errorf("%d %v: id %d %v %q, want %v %q", i, tc.req.Op, got.ID, got.Status, got.Body, tc.status, tc.body)
+			t.Errorf("case %d (%v): reply has ID %d, status %v, body %q; want status %v, body %q",
+				i, tc.req.Op, got.ID, got.Status, got.Body, tc.status, tc.body)
 		}
 	}
 	topology := c.ask(wire.Request{Op: wire.OpTopology})
 	var shown wire.Topology
 	if err := shown.Decode(topology.Body); err != nil || len(shown.Nodes) != 1 || shown.Nodes[0].Address != r.Addr() || len(shown.Partitions) != 16 || shown.ClusterID != "fake" {
-		t.Errorf("topology %v %+v", err, shown)
+		t.Errorf(`TOPOLOGY: error %v, topology %+v; want cluster "fake" with 16 partitions and the router `+
+			"as its only node", err, shown)
 	}
 	if stats := c.ask(wire.Request{Op: wire.OpStats}); !strings.Contains(string(stats.Body), `"partitions":16`) {
-		t.Errorf("stats %s", stats.Body)
+		t.Errorf("STATS = %s, want it to report 16 partitions", stats.Body)
 	}
 }
 
@@ -279,21 +281,23 @@ func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 	reply := c.ask(req)
 	results := items(t, reply)
 	if reply.ID != 5 || len(results) != 40 || reply.Flags != wire.ReplyReceipt || reply.Durability != wire.DurabilityAlways || reply.Term != 0 {
-		t.Fatalf("%+v with %d items", reply, len(results))
+		t.Fatalf("WRITEBATCH reply = %+v with %d items, want ID 5, 40 items and a receipt without a term",
+			reply, len(results))
 	}
 	for i, r := range results {
 		if r.Status != wire.OK || r.Version == 0 ||
 			(i%2 == 1 && string(r.Body) != string(wire.AppendInt(nil, int64(i)))) {
-			t.Errorf("item %d: %+v", i, r)
+			t.Errorf("item %d = %+v, want OK with a version and, for an increment, the new value", i, r)
 		}
 	}
 	f.mu.Lock()
 	if len(f.requests) != 7 {
-		t.Errorf("%d requests for 7 partitions", len(f.requests))
+		t.Errorf("forwarded %d requests, want 7 (one per partition)", len(f.requests))
 	}
 	for _, sent := range f.requests {
 		if sent.Session != req.Session || sent.Sequence != 3 || sent.Acknowledged != 2 || sent.Op != wire.OpWriteBatch {
-			t.Errorf("sent %+v", sent)
+			t.Errorf("forwarded request = %+v, want a WRITEBATCH with the client's session and "+
+				"sequence numbers", sent)
 		}
 	}
 	f.mu.Unlock()
@@ -307,7 +311,7 @@ func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 		case i == 40 && r.Status == wire.NotFound:
 		case i < 40 && r.Status == wire.OK && string(r.Body) == fmt.Sprint(i):
 		default:
-			t.Errorf("key %d: %+v", i, r)
+			t.Errorf("GETBATCH item %d = %+v, want the value written, or NOT_FOUND for the last item", i, r)
 		}
 	}
 }
@@ -324,7 +328,7 @@ func TestNative_BatchOfOnePartitionIsNotSplit(t *testing.T) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.requests) != 1 || !bytes.Equal(f.requests[0].Body, body) {
-		t.Errorf("%d requests", len(f.requests))
+		t.Errorf("forwarded %d requests, want 1 with the original body", len(f.requests))
 	}
 }
 
@@ -346,12 +350,12 @@ func TestNative_PartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
 	got := items(t, c.ask(wire.Request{Op: wire.OpWriteBatch, Body: body}))
 	for i, want := range []wire.Status{wire.OK, wire.UnknownOutcome, wire.OK, wire.UnknownOutcome} {
 		if got[i].Status != want {
-			t.Errorf("item %d: %v, want %v", i, got[i].Status, want)
+			t.Errorf("item %d has status %v, want %v", i, got[i].Status, want)
 		}
 	}
 	failing[1] = true
 	if r := c.ask(wire.Request{Op: wire.OpWriteBatch, Body: body}); r.Status != wire.UnknownOutcome || string(r.Body) != wire.UnknownText("who knows") {
-		t.Errorf("all parts failed: %+v", r)
+		t.Errorf("reply when all parts fail = %+v, want UNKNOWN_OUTCOME with the cluster's message", r)
 	}
 }
 
@@ -401,7 +405,7 @@ func TestNative_OversizedFrameEndsTheConnection(t *testing.T) {
 	c := r.native()
 	c.Write([]byte{0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0})
 	if got := c.reply(); got.ID != 0 || got.Status != wire.TooLarge {
-		t.Errorf("the reply to an oversized frame is %+v, want TOO_LARGE with id 0", got)
+		t.Errorf("reply to an oversized frame = %+v, want TOO_LARGE with ID 0", got)
 	}
 	if _, err := io.ReadAll(c); err != nil && !strings.Contains(err.Error(), "reset") {
 		t.Error(err)

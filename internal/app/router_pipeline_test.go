@@ -167,14 +167,14 @@ func TestPipeline_RepliesAsIfExecutedInOrder(t *testing.T) {
 			go c.Write(sent.Bytes())
 			for i, reply := range want {
 				if got := c.Receive(); got != reply {
-					t.Fatalf("reply %d to %q: %q, want %q", i, commands[i], got, reply)
+					t.Fatalf("reply %d to %q = %q, want %q", i, commands[i], got, reply)
 				}
 			}
 			overlapped = overlapped || f.most.Load() > 1
 		})
 	}
 	if !overlapped {
-		t.Error("requests of different partitions never ran concurrently")
+		t.Error("requests for different partitions never ran concurrently, want some overlap")
 	}
 }
 
@@ -230,16 +230,17 @@ func TestPipeline_SlowPartitionHoldsUpNoOther(t *testing.T) {
 	c := r.dial()
 	c.SendAll("SET slow 1", "SET quick 2", "GET slow", "INCR quick")
 	b.wait(t)
-	r.eventually("the other key's commands are carried out", func() bool { return len(f.history("quick")) == 2 })
+	r.eventually("the commands on the other key have been executed",
+		func() bool { return len(f.history("quick")) == 2 })
 	if h := f.history("slow"); len(h) != 0 {
-		t.Errorf("%q overtook", h)
+		t.Errorf("%q ran before the blocked SET on the same key, want it to wait", h)
 	}
 	other := r.dial()
 	other.Want("3", "GET quick")
 	close(b.release)
 	for _, want := range []string{"OK", "OK", "1", "3"} {
 		if got := c.Next(); got != want {
-			t.Errorf("reply %q, want %q", got, want)
+			t.Errorf("reply = %q, want %q", got, want)
 		}
 	}
 }
@@ -279,7 +280,7 @@ func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 			partition := f.slots.Of([]byte(strings.Fields(line)[1]))
 			at, executed := last[line]
 			if !executed || at < newest[partition] {
-				t.Fatalf("%s was not executed after the earlier commands of its partition", line)
+				t.Fatalf("%s was skipped or ran before an earlier command for the same partition", line)
 			}
 			newest[partition] = at
 		}
@@ -301,7 +302,7 @@ func TestPipeline_CommandWithUnnamedKeysIsOrderedWithAllPartitions(t *testing.T)
 				b.wait(t)
 				synctest.Wait()
 				if n := f.attempts.Load(); n != 1 {
-					t.Errorf("%q: %d requests were sent before the first reply", pipeline, n)
+					t.Errorf("pipeline %q: %d requests were sent before the first reply, want 1", pipeline, n)
 				}
 				close(b.release)
 				c.Next()
@@ -328,7 +329,7 @@ func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 	close(b.release)
 	for _, want := range []string{"OK", "1", "1", "1", "1", "1"} {
 		if got := c.Next(); got != want {
-			t.Errorf("reply %q, want %q", got, want)
+			t.Errorf("reply = %q, want %q", got, want)
 		}
 	}
 	if n := f.attempts.Load(); n != 2 {
@@ -347,10 +348,10 @@ func TestPipeline_CommandOnAllKeysWaitsForEarlierCommands(t *testing.T) {
 		close(b.release)
 		c.Next()
 		if got := c.Next(); got != "1" && got != "[k]" && got != "[0 [k]]" {
-			t.Errorf("%s: %q, want the one key", line, got)
+			t.Errorf("%s = %q, want it to see only the key written before it", line, got)
 		}
 		if got := c.Next(); got != "OK" {
-			t.Errorf("the reply is %q, want OK", got)
+			t.Errorf("second SET = %q, want OK", got)
 		}
 	}
 }
@@ -367,11 +368,11 @@ func TestPipeline_LongPipelineIsProcessedInParts(t *testing.T) {
 	go c.Write(sent.Bytes())
 	for i := range n {
 		if got := c.Next(); got != "OK" {
-			t.Fatalf("reply %d: %q", i, got)
+			t.Fatalf("reply %d = %q, want OK", i, got)
 		}
 	}
 	if most := f.most.Load(); most > 1024 {
-		t.Errorf("%d requests of one connection were in flight together, want at most %d", most, 1024)
+		t.Errorf("one connection had %d requests in flight, want at most %d", most, 1024)
 	}
 }
 
@@ -383,9 +384,9 @@ func TestPipeline_CommandMayArriveByteByByte(t *testing.T) {
 		}
 	}
 	if got := c.Next(); got != "OK" {
-		t.Errorf("the reply is %q, want OK", got)
+		t.Errorf("SET = %q, want OK", got)
 	}
 	if got := c.Next(); got != "a\r\n\x00b" {
-		t.Errorf("the reply is %q, want the binary value unchanged", got)
+		t.Errorf("GET = %q, want the binary value unchanged", got)
 	}
 }

@@ -53,17 +53,17 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	must(c.FlushAll(ctx).Err())
 	must(c.Set(ctx, "k", "v", time.Hour).Err())
 	if v, err := c.Get(ctx, "k").Result(); err != nil || v != "v" {
-		t.Fatalf("GET = %q, %v", v, err)
+		t.Fatalf(`GET = %q, %v; want "v"`, v, err)
 	}
 	must(c.FunctionLoadReplace(ctx, "#!lua name=strings\nredis.register_function('join', function(keys, args) return redis.call('GET', keys[1]) .. args[1] end)").Err())
 	if v, err := c.FCall(ctx, "join", []string{"k"}, "w").Text(); err != nil || v != "vw" {
-		t.Fatalf("FCALL = %q, %v", v, err)
+		t.Fatalf(`FCALL = %q, %v; want "vw"`, v, err)
 	}
 	if _, err := c.Get(ctx, "absent").Result(); !errors.Is(err, redis.Nil) {
-		t.Fatalf("GET of an absent key: %v", err)
+		t.Fatalf("GET of a missing key returned %v, want redis.Nil", err)
 	}
 	if ttl, err := c.TTL(ctx, "k").Result(); err != nil || ttl <= 0 || ttl > time.Hour {
-		t.Fatalf("TTL = %v, %v", ttl, err)
+		t.Fatalf("TTL = %v, %v; want a positive duration of at most 1h", ttl, err)
 	}
 	results, err := c.Pipelined(ctx, func(p redis.Pipeliner) error {
 		for i := range 300 {
@@ -74,20 +74,20 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	})
 	must(err)
 	if got := results[300].(*redis.StringCmd).Val(); got != "43" {
-		t.Fatalf("after pipelined INCRBY: %q", got)
+		t.Fatalf(`GET after pipelined INCRBY = %q, want "43"`, got)
 	}
 	keys := map[string]bool{}
 	for key := range c.Scan(ctx, 0, "n*", 3).Iterator().Vals(ctx) {
 		keys[key] = true
 	}
 	if len(keys) != 7 {
-		t.Fatalf("SCAN found %v", keys)
+		t.Fatalf("SCAN returned %v, want 7 keys", keys)
 	}
 	if n, err := c.DBSize(ctx).Result(); err != nil || n != 8 {
-		t.Fatalf("DBSIZE = %d, %v", n, err)
+		t.Fatalf("DBSIZE = %d, %v; want 8", n, err)
 	}
 	if _, err := c.Incr(ctx, "k").Result(); err == nil || err.Error() != "ERR value is not an integer or out of range" {
-		t.Fatalf("INCR of a word: %v", err)
+		t.Fatalf(`INCR of a non-numeric value returned %v, want Redis's "not an integer" error`, err)
 	}
 }
 
@@ -109,7 +109,7 @@ func testGoClient(t *testing.T, r *testRouter) {
 	if !reflect.DeepEqual(outcomes["direct"], outcomes["through"]) {
 		for i := range outcomes["direct"] {
 			if a, b := outcomes["direct"][i], outcomes["through"][i]; a != b {
-				t.Errorf("direct  %s\nthrough %s", a, b)
+				t.Errorf("results differ:\ndirect:         %s\nthrough router: %s", a, b)
 			}
 		}
 	}
@@ -227,7 +227,8 @@ func testManyClients(t *testing.T, routers []*testRouter) {
 				ok := c.Next()
 				own := c.Next()
 				if ok != "OK" || own != fmt.Sprint(j) || len(n) < len(last) || (len(n) == len(last) && n <= last) {
-					t.Errorf("client %d: INCR %s behind %s, SET %s, GET %s", i, n, last, ok, own)
+					t.Errorf("client %d: INCR = %s after %s, SET = %s, GET = %s; want a larger counter, OK and %d",
+						i, n, last, ok, own, j)
 					return
 				}
 				last = n

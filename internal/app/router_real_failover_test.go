@@ -45,7 +45,7 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 				for ; !stopped(); native[w]++ {
 					n, err := db.Increment(t.Context(), fmt.Sprint("native", w), 1)
 					if err != nil || n != int64(native[w]+1) {
-						t.Errorf("increment %d: %d, %v", native[w]+1, n, err)
+						t.Errorf("Increment() = %d, %v; want %d", n, err, native[w]+1)
 						return
 					}
 				}
@@ -56,7 +56,7 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 				for ; !stopped(); redis[w]++ {
 					peer.Send(fmt.Sprint("INCR resp", w))
 					if got := peer.Next(); got != fmt.Sprint(redis[w]+1) {
-						t.Errorf("INCR %d: %s", redis[w]+1, got)
+						t.Errorf("INCR = %s, want %d", got, redis[w]+1)
 						return
 					}
 				}
@@ -66,7 +66,7 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 		defer cancel()
 		for i := range 3 {
 			if err := cluster.Stop(ctx, i); err != nil {
-				t.Errorf("stop node %d: %v", i, err)
+				t.Errorf("stopping node %d: %v", i, err)
 			}
 			if _, err := cluster.Restart(i); err != nil {
 				t.Fatal(err)
@@ -77,9 +77,9 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 		}
 		close(stop)
 		wg.Wait()
-		t.Logf("native increments %v, RESP %v", native, redis)
+		t.Logf("increments per worker: native %v, RESP %v", native, redis)
 		if slices.Contains(native[:], 0) || slices.Contains(redis[:], 0) {
-			t.Error("nothing was written meanwhile")
+			t.Error("a worker completed no writes during the restarts, want at least one from each")
 		}
 	})
 }

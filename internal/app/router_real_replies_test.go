@@ -94,7 +94,7 @@ func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 			want := direct.Receive()
 			got := through.Receive()
 			if got != want {
-				t.Errorf("%q:\n got %.200q\nwant %.200q", args, got, want)
+				t.Errorf("reply to %q:\n got %.200q\nwant %.200q", args, got, want)
 			}
 		}
 	}
@@ -102,7 +102,7 @@ func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 	// leadership transfer. Retry until it matches.
 	direct.Send("DBSIZE")
 	want := direct.Next()
-	r.eventually("DBSIZE is that of a node", func() bool {
+	r.eventually("DBSIZE matches the standalone node", func() bool {
 		through.Send("DBSIZE")
 		return through.Next() == want
 	})

@@ -57,7 +57,7 @@ func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 		}
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("got  %v\nwant %v", got, want)
+		t.Errorf("pipeline replies:\n got %v\nwant %v", got, want)
 	}
 	for list, n := range length {
 		if got := c.LLen(ctx, list).Val(); got != int64(n) {
@@ -81,11 +81,11 @@ func testScriptsThatNoNodeKnows(t *testing.T, c redis.UniversalClient) {
 		}
 		replies, err := pipe.Exec(ctx)
 		if err != nil {
-			t.Errorf("round %d: %v", i, err)
+			t.Errorf("round %d: pipeline failed: %v", i, err)
 			continue
 		}
 		if got := replies[20].(*redis.Cmd).Val(); got != int64(20+i) {
-			t.Errorf("round %d: the last reply is %v, want %d", i, got, 20+i)
+			t.Errorf("round %d: last reply = %v, want %d", i, got, 20+i)
 		}
 	}
 }

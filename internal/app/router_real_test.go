@@ -29,7 +29,7 @@ type realCluster struct {
 // realClusters returns the clusters that TestRouter_ServesARealCluster runs against.
 func realClusters() []realCluster {
 	return []realCluster{
-		{"lone node", func(t *testing.T) []string { return []string{vegadbtest.Start(t).Addr()} }},
+		{"single node", func(t *testing.T) []string { return []string{vegadbtest.Start(t).Addr()} }},
 		{"three nodes", func(t *testing.T) []string { return startDevCluster(t).Addrs() }},
 	}
 }
@@ -53,25 +53,25 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				name string
 				test func(t *testing.T, r *testRouter)
 			}{
-				{"every reply is that of a node, RESP2", func(t *testing.T, r *testRouter) { testRepliesAreThoseOfANode(t, r, "2") }},
-				{"every reply is that of a node, RESP3", func(t *testing.T, r *testRouter) { testRepliesAreThoseOfANode(t, r, "3") }},
+				{"replies match a node, RESP2", func(t *testing.T, r *testRouter) { testRepliesAreThoseOfANode(t, r, "2") }},
+				{"replies match a node, RESP3", func(t *testing.T, r *testRouter) { testRepliesAreThoseOfANode(t, r, "3") }},
 				{"go-redis works", testGoRedis},
-				{"the Go client gets what it gets from a node", testGoClient},
-				{"a connection reads what it has seen", testSessionReads},
-				{"many clients at once, two routers", func(t *testing.T, _ *testRouter) { testManyClients(t, routers) }},
-				{"clients wait for elements", testWaiting},
+				{"Go client results match a node", testGoClient},
+				{"session reads see earlier writes", testSessionReads},
+				{"concurrent clients on two routers", func(t *testing.T, _ *testRouter) { testManyClients(t, routers) }},
+				{"blocking commands", testWaiting},
 				{"pipelined scripts", func(t *testing.T, r *testRouter) {
 					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
-				{"pipelined scripts that no node knows", func(t *testing.T, r *testRouter) {
+				{"pipelined scripts unknown to the nodes", func(t *testing.T, r *testRouter) {
 					testScriptsThatNoNodeKnows(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
-				{"pipelined scripts at a node", func(t *testing.T, _ *testRouter) {
+				{"pipelined scripts sent directly to a node", func(t *testing.T, _ *testRouter) {
 					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: addresses[0], MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
 				{"INFO counts the keys of all databases", testInfoKeyspace},
 				{"SCRIPT KILL reaches the nodes", testScriptKill},
-				{"a cursor is good at every router", func(t *testing.T, _ *testRouter) { testCursors(t, routers) }},
+				{"cursors are valid on every router", func(t *testing.T, _ *testRouter) { testCursors(t, routers) }},
 			} {
 				t.Run(tc.name, func(t *testing.T) {
 					r := *routers[0]
@@ -88,7 +88,7 @@ func startRealRouter(t *testing.T, addresses []string, change ...func(*config.Ro
 	t.Helper()
 	change = slices.Insert(change, 0, func(s *config.Router) { s.RequestTimeout = waitLimit })
 	r := launch(t, app.RouterTo(nil, 50*time.Millisecond), strings.Join(addresses, ","), change)
-	r.eventually("the cluster is reached", func() bool { return r.State().Ready })
+	r.eventually("the router has connected to the cluster", func() bool { return r.State().Ready })
 	return r
 }
 
@@ -109,7 +109,7 @@ func testCursors(t *testing.T, routers []*testRouter) {
 	conns := []*resptest.Client{routers[0].dial(), routers[1].dial()}
 	for i := 0; ; i++ {
 		if i > 5000 {
-			t.Fatal("the scan does not end")
+			t.Fatal("SCAN did not finish within 5000 calls")
 		}
 		c := conns[i%2]
 		c.Send("SCAN " + cursor + " MATCH s:* COUNT 5")
@@ -122,7 +122,7 @@ func testCursors(t *testing.T, routers []*testRouter) {
 		}
 	}
 	if len(found) != 300 {
-		t.Errorf("%d of 300 keys", len(found))
+		t.Errorf("SCAN found %d keys, want 300", len(found))
 	}
 }
 
@@ -136,7 +136,7 @@ func testSessionReads(t *testing.T, r *testRouter) {
 	for i := range 200 {
 		c.SendAll(fmt.Sprintf("SET k%d %d", i%5, i), fmt.Sprintf("GET k%d", i%5))
 		if ok, got := c.Next(), c.Next(); ok != "OK" || got != fmt.Sprint(i) {
-			t.Fatalf("SET %s, GET %q, want %d", ok, got, i)
+			t.Fatalf("SET = %s, then GET = %q; want OK and %d", ok, got, i)
 		}
 	}
 	for _, level := range []string{"LEASE", "BOUNDED 5000", "LOCAL", "LINEARIZABLE", "DEFAULT"} {
@@ -162,7 +162,7 @@ func testInfoKeyspace(t *testing.T, r *testRouter) {
 	const want = "# Keyspace\r\ndb0:keys=4,expires=0,avg_ttl=0\r\ndb15:keys=2,expires=1,avg_ttl=0\r\n"
 	for _, request := range []string{"INFO keyspace", "INFO"} {
 		// INFO does not wait for a slow leader, so its counts can be incomplete at first.
-		r.eventually(request+" has the keys", func() bool {
+		r.eventually(request+" reports the keys", func() bool {
 			c.Send(request)
 			return strings.Contains(c.Receive(), want)
 		})

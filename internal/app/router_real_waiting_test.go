@@ -31,13 +31,13 @@ func testWaiting(t *testing.T, r *testRouter) {
 		other.Send(test.push)
 		other.Next()
 		if got := c.Next(); got != test.want {
-			t.Errorf("%s: %q, want %q", test.request, got, test.want)
+			t.Errorf("%s = %q, want %q", test.request, got, test.want)
 		}
 		if took := time.Since(began); took > 10*time.Second {
-			t.Errorf("%s: answered after %v", test.request, took)
+			t.Errorf("%s took %v, want at most 10s", test.request, took)
 		}
 		if got := c.Next(); got != "PONG" {
-			t.Errorf("behind %s: %q", test.request, got)
+			t.Errorf("PING after %s = %q, want PONG", test.request, got)
 		}
 	}
 	testWaitingForNewEntries(t, r)
@@ -65,11 +65,11 @@ func testWaiting(t *testing.T, r *testRouter) {
 		select {
 		case job := <-done:
 			if seen[job] {
-				t.Fatalf("%s was handed out twice", job)
+				t.Fatalf("job %s was delivered twice", job)
 			}
 			seen[job] = true
 		case <-timeout:
-			t.Fatalf("%d of %d jobs were handed out", len(seen), jobs)
+			t.Fatalf("%d jobs were delivered before the timeout, want %d", len(seen), jobs)
 		}
 	}
 }
@@ -86,12 +86,12 @@ func testWaitingForNewEntries(t *testing.T, r *testRouter) {
 		reply, err := c.TryReceive()
 		replies <- fmt.Sprint(resptest.Format(reply), err)
 	}()
-	r.eventually("XREAD is answered", func() bool {
+	r.eventually("XREAD returns", func() bool {
 		other.Send("XADD {w}s * f new")
 		other.Next()
 		return len(replies) > 0
 	})
 	if got := <-replies; !strings.HasSuffix(got, " [f new]]]]]<nil>") {
-		t.Errorf("XREAD with $: %q", got)
+		t.Errorf("XREAD with $ = %q, want a new entry [f new]", got)
 	}
 }

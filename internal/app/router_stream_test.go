@@ -30,7 +30,7 @@ func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
 		r := startRouter(t, f)
 		c := r.dial()
 		c.SendAll(slices.Repeat([]string{line}, n)...)
-		r.eventually("all are sent", func() bool {
+		r.eventually("all requests have been sent", func() bool {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			return len(f.sent) == n
@@ -42,7 +42,8 @@ func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
 		f.mu.Lock()
 		for i, req := range f.requests[1:] {
 			if req.Flags&wire.FlagAfter == 0 || req.After != f.requests[i].Sequence {
-				t.Errorf("%s: request %d follows %d, want %d", line, req.Sequence, req.After, f.requests[i].Sequence)
+				t.Errorf("%s: request %d has predecessor %d, want %d",
+					line, req.Sequence, req.After, f.requests[i].Sequence)
 			}
 		}
 		f.mu.Unlock()
@@ -58,7 +59,7 @@ func TestStream_WritesWhoseRepliesAreLostTakeEffectOnce(t *testing.T) {
 	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)
 	for i := range n {
 		if got := c.Next(); got != fmt.Sprint(i+1) {
-			t.Errorf("reply %d is %q", i+1, got)
+			t.Errorf("reply %d = %q, want %d", i+1, got, i+1)
 		}
 	}
 }
@@ -75,11 +76,11 @@ func TestBundle_ShortCommandsOfOnePartitionShareRequests(t *testing.T) {
 			want = "4"
 		}
 		if got := c.Next(); got != want {
-			t.Fatalf("reply %d is %q, want %q", i+1, got, want)
+			t.Fatalf("reply %d = %q, want %q", i+1, got, want)
 		}
 	}
 	if requests := f.attempts.Load(); requests > n/10 {
-		t.Errorf("%d commands took %d requests", 2*n, requests)
+		t.Errorf("%d commands took %d requests, want at most %d", 2*n, requests, n/10)
 	}
 }
 
@@ -93,11 +94,11 @@ func TestBundle_TakesReadsAndWritesThatAlternate(t *testing.T) {
 	c.SendAll(slices.Repeat([]string{"INCR k", "GET k"}, n)...)
 	for i := range 2 * n {
 		if got, want := c.Next(), fmt.Sprint(i/2+1); got != want {
-			t.Fatalf("reply %d is %q, want %q", i+1, got, want)
+			t.Fatalf("reply %d = %q, want %q", i+1, got, want)
 		}
 	}
 	if requests := f.attempts.Load(); requests > n/5 {
-		t.Errorf("%d commands took %d requests", 2*n, requests)
+		t.Errorf("%d commands took %d requests, want at most %d", 2*n, requests, n/5)
 	}
 }
 
@@ -122,7 +123,8 @@ func TestBundle_ReadsThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
 		c.Want("+OK", "SET {t}a v")
 		c.SendAll("GET {t}a", "GET {t}b")
 		if a, b := c.Next(), c.Next(); a != "v" || b != "(nil)" || refused.Load() != 1 {
-			t.Errorf("%s: %q and %q, after %d refusals", what, a, b, refused.Load())
+			t.Errorf(`%s: replies = %q and %q after %d rejected bundles, want "v" and (nil) after 1`,
+				what, a, b, refused.Load())
 		}
 	}
 }
@@ -138,11 +140,11 @@ func TestStream_FailingWritesAreNotResentEndlessly(t *testing.T) {
 	c.SendAll(slices.Repeat([]string{"GETSET k v"}, n)...)
 	for i := range n {
 		if got := c.Next(); !strings.HasPrefix(got, "-OOM") {
-			t.Fatalf("reply %d is %q", i+1, got)
+			t.Fatalf("reply %d = %q, want an OOM error", i+1, got)
 		}
 	}
 	if attempts := f.attempts.Load(); attempts > 6*n {
-		t.Errorf("%d writes took %d attempts", n, attempts)
+		t.Errorf("%d writes took %d attempts, want at most %d", n, attempts, 6*n)
 	}
 }
 
@@ -167,11 +169,11 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 		c.SendAll(pipeline...)
 		for i := range n {
 			if got := c.Next(); strings.HasPrefix(got, "-") != (i > 0) {
-				t.Fatalf("%v: reply %d is %q", status, i+1, got)
+				t.Fatalf("status %v: reply %d = %q, want only the first reply to succeed", status, i+1, got)
 			}
 		}
 		if got := c.Next(); got != "1" {
-			t.Errorf("%v: another key: %q", status, got)
+			t.Errorf("status %v: INCR of another key = %q, want 1", status, got)
 		}
 		c.Want(2, "INCR k")
 	}
@@ -191,7 +193,7 @@ func TestPipeline_WritesThatAreRefusedTogetherAreResentSeparately(t *testing.T) 
 	c.SendAll("INCR k", "INCR k", "APPEND k 0", "DEL k")
 	for _, want := range []string{"1", "2", "-OOM full", "1"} {
 		if got := c.Next(); got != want {
-			t.Errorf("%q, want %q", got, want)
+			t.Errorf("reply = %q, want %q", got, want)
 		}
 	}
 }
@@ -212,7 +214,7 @@ func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 		c.SendAll(slices.Repeat([]string{"GETRANGE {k}large 0 -1", "INCR k"}, 7)...)
 		for range 14 {
 			if got := c.Next(); strings.HasPrefix(got, "-") {
-				t.Fatal(got)
+				t.Fatalf("reply = %q, want no error", got)
 			}
 		}
 	})
@@ -282,7 +284,7 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 		c.SendAll(pipeline...)
 		for _, command := range pipeline {
 			if got := c.Next(); !strings.HasPrefix(got, "-") {
-				t.Errorf("%q: %s was executed", pipeline, command)
+				t.Errorf("pipeline %q: %s succeeded, want an error after the first command failed", pipeline, command)
 			}
 		}
 	}
@@ -308,11 +310,11 @@ func TestStream_DetourThatFailsEndsAtTheLeaders(t *testing.T) {
 	c.SendAll(pipeline...)
 	for i := range pipeline {
 		if got := c.Next(); got != "1" {
-			t.Fatalf("reply %d is %q", i+1, got)
+			t.Fatalf("reply %d = %q, want 1", i+1, got)
 		}
 	}
 	if detours.Load() == 0 {
-		t.Error("no script has gone to the coordinator")
+		t.Error("no script was sent to the coordinator, want at least one")
 	}
 }
 
@@ -327,7 +329,7 @@ func TestStream_ShortWritesOfANewConnectionWaitForNoReply(t *testing.T) {
 	r := startRouter(t, f)
 	c := r.dial()
 	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)
-	r.eventually("all are pending", func() bool { return r.Server().Stats().InFlight == n })
+	r.eventually("all writes are in flight", func() bool { return r.Server().Stats().InFlight == n })
 	close(b.release)
 	for range n {
 		c.Next()

@@ -26,7 +26,7 @@ func (r *Router) introduce(ask func(*wire.Request) ([]byte, error)) error {
 	case status == wire.PermissionDenied:
 		return fmt.Errorf("cluster-user must be an administrator: %w", err)
 	case status == wire.Unsupported, err == nil && !bytes.HasPrefix(reply, []byte("{")):
-		return errors.New("the server is not a node of release 0.3.0 or later: upgrade the nodes first")
+		return errors.New("the server is not a VegaDB node running 0.3.0 or later; upgrade the nodes first")
 	case err != nil:
 		return err
 	}
@@ -91,11 +91,11 @@ func (f *usersFollower) update(ctx context.Context) {
 		return
 	}
 	level := slog.LevelWarn
-	failure := "the cluster does not confirm its users"
+	failure := "cannot confirm the users with the cluster"
 	if errors.Is(err, client.ErrUnauthenticated) || wire.StatusOf(err) == wire.PermissionDenied {
 		f.users.Forget()
 		level = slog.LevelError
-		failure = "this router serves no client: cluster-user must be an administrator"
+		failure = "this router is rejecting all clients: cluster-user must be an administrator"
 	}
 	if failure != f.failure {
 		f.logger.Log(ctx, level, failure, "err", err)

@@ -23,13 +23,13 @@ func (c *guardedCluster) change(args ...string) {
 	conn := c.dial(c.leader.Addr(), "ops")
 	defer conn.Close()
 	if reply := exchange(conn, args); strings.Contains(reply, "ERR") {
-		c.t.Fatal(reply)
+		c.t.Fatalf("%q = %s, want success", args, reply)
 	}
 	want := exchange(conn, []string{"ACL", "LIST"})
 	for port, addr := range c.ports {
 		other := c.dial(addr, "ops")
 		defer other.Close()
-		suite.Eventually(c.t, "the users at the "+port, func() bool { return exchange(other, []string{"ACL", "LIST"}) == want })
+		suite.Eventually(c.t, "the users are up to date on the "+port, func() bool { return exchange(other, []string{"ACL", "LIST"}) == want })
 	}
 }
 
@@ -73,7 +73,8 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 					reply := send(args)
 					refusedToAll := unavailable(reply) || strings.Contains(reply, "always use database 0")
 					if has(spec) == denied(reply) && (has(spec) || !refusedToAll) {
-						t.Errorf("%s at the %s, allowed %v: %q gets %.150q", name, wayName, has(spec), args, reply)
+						t.Errorf("user %s: %q via %s = %.150q, want allowed = %v",
+							name, args, wayName, reply, has(spec))
 					}
 				}
 			})
@@ -101,7 +102,8 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 				reply := send(strings.Fields(line))
 				refused := denied(reply) || containsAny(reply, "insufficient ACL permissions", "always use database 0")
 				if (refused == allowed && !unavailable(reply)) || strings.Contains(reply, "secret") {
-					t.Errorf("%s at the %s: %.150q", line, wayName, reply)
+					t.Errorf("%s via %s = %.150q, want allowed = %v and no secret data",
+						line, wayName, reply, allowed)
 				}
 			}
 		}
@@ -123,7 +125,8 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 				var reply wire.Response
 				err := rawclient.Of(db).Forward(t.Context(), 0, &request, &reply)
 				if err != nil || (reply.Status == wire.PermissionDenied) == test.allowed {
-					t.Errorf("%+v at the %s: %v, %v", test, port, reply.Status, err)
+					t.Errorf("case %+v on the %s: got status %v, error %v; want PERMISSION_DENIED exactly "+
+						"when not allowed", test, port, reply.Status, err)
 				}
 			}
 			var keys []string
@@ -134,7 +137,7 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 				keys = append(keys, string(e.Key))
 			}
 			if slices.Sort(keys); !slices.Equal(keys, []string{"r1", "s1"}) {
-				t.Errorf("a scan at the %s has the values of %q", port, keys)
+				t.Errorf("Scan() on the %s returned keys %q, want r1 and s1", port, keys)
 			}
 		}
 	})
@@ -152,7 +155,7 @@ func TestRemovedUser_LosesItsConnectionsAtEveryPort(t *testing.T) {
 		}
 		c.change("ACL", "DELUSER", "app")
 		for port, send := range ping {
-			suite.Eventually(c.t, "the end of the connection at the "+port, func() bool { return containsAny(send(), "EOF", "reset", "pipe") })
+			suite.Eventually(c.t, "the connection is closed on the "+port, func() bool { return containsAny(send(), "EOF", "reset", "pipe") })
 		}
 	})
 }

@@ -46,7 +46,7 @@ func (n *Node) collectSlow(ctx context.Context) wire.SlowRequests {
 	for id, name := range others {
 		var report wire.SlowRequests
 		if json.Unmarshal(replies[id], &report) != nil {
-			all.Missing[name] = "it is unreachable or still starting"
+			all.Missing[name] = "the node is unreachable or still starting"
 		}
 		add(name, report)
 	}

@@ -44,9 +44,9 @@ func TestWaitAOF_WriteOfASingleRaftNodeSurvivesAPowerCut(t *testing.T) {
 	conn := start(disk)
 	exchange(conn, []string{"SET", "k", "precious"})
 	if v, err := conn.Do("WAITAOF", "1", "0", "0"); err != nil || v.Elements[0].N != 1 {
-		t.Fatalf("WAITAOF returns %v and the error %v, want 1 for the local disk", v, err)
+		t.Fatalf("WAITAOF = %v, %v; want a local count of 1", v, err)
 	}
 	if v, err := start(disk.CrashClone(nil)).Do("GET", "k"); err != nil || string(v.Bulk) != "precious" {
-		t.Errorf("after a power cut, GET returns %v and the error %v, want the value", v, err)
+		t.Errorf(`GET after a power failure = %v, %v; want "precious"`, v, err)
 	}
 }

@@ -30,7 +30,7 @@ const (
 // misplaced password.
 func (d dialect) parse(text string) (userSet, error) {
 	if len(text) > maxFileBytes {
-		return nil, fmt.Errorf("%d bytes are too many for a users file (limit %d)", len(text), maxFileBytes)
+		return nil, fmt.Errorf("users file is too large: %d bytes (limit %d)", len(text), maxFileBytes)
 	}
 	d.lenient = true
 	users := userSet{}
@@ -52,8 +52,8 @@ func (d dialect) parseLine(users userSet, line string) error {
 	case err != nil:
 		return err
 	case len(words) < 2 || words[0] != "user":
-		return errors.New("a line must begin with the word user and a name, as in an ACL file of Redis: " +
-			"user shop on #HASH ~shop:* +@all")
+		return errors.New(`each line must begin with the word "user" and a name, as in a Redis ACL file, ` +
+			"for example: user shop on #HASH ~shop:* +@all")
 	case users[words[1]] != nil:
 		return reason(fmt.Sprintf("Duplicate user '%s' found", words[1]))
 	case len(users) == maxUsers:
@@ -109,7 +109,7 @@ func splitWords(line string) (words []string, err error) {
 		if line[0] == '"' {
 			word, line, err = cutQuoted(line)
 			if err != nil {
-				return nil, errors.New("a word begins with a quote, but is no valid string")
+				return nil, errors.New("a word begins with a quote but is not a valid quoted string")
 			}
 		} else if end := strings.IndexAny(line, separators); end >= 0 {
 			word = line[:end]

@@ -40,7 +40,7 @@ func wantVerdicts(t *testing.T, u *User, verdicts map[string]string) {
 	t.Helper()
 	for line, want := range verdicts {
 		if got := verdict(t, u, line); got != want {
-			t.Errorf("%s: %s: %s, want %s", u.rights, line, got, want)
+			t.Errorf("with rules %q, verdict(%q) = %q, want %q", u.rights, line, got, want)
 		}
 	}
 }
@@ -94,7 +94,9 @@ func TestQuickRights_CompareEachByteOfAPrefix(t *testing.T) {
 				args := [][]byte{nil, key}
 				want := strings.HasPrefix(string(key), prefix)
 				if u.allowsOneKey(spec, args) != want || u.AllowsOnFastPath(spec, args) != (want && length > 0) {
-					t.Fatalf("%q and %q", prefix, key)
+					t.Fatalf("prefix %q, key %q: got a wrong result from allowsOneKey or AllowsOnFastPath, "+
+						"want allowed: %t",
+						prefix, key, want)
 				}
 			}
 		}
@@ -131,7 +133,7 @@ func TestQuickRights_AllowOnlyWhatTheSelectorsAllow(t *testing.T) {
 			eachCommand(key, func(spec *command.Spec, args [][]byte) {
 				quick := user.AllowsOnFastPath(spec, args) || user.allowsOneKey(spec, args)
 				if quick && user.authorizeBySelectors(spec, args, 0) != nil {
-					t.Fatalf("with the rules %q, the fast path allows %q, but the selectors refuse it", rules, args)
+					t.Fatalf("with rules %q, the fast path allows %q but the selectors deny it", rules, args)
 				}
 			})
 		}
@@ -151,7 +153,9 @@ func TestCategories_HaveEachCommandByWhatItCanDo(t *testing.T) {
 	for rules, level := range map[string]int{reader: 1, writer + " ~*": 2, "~* &* +@all": 3} {
 		u := userWith(t, rules)
 		if u.MayWrite() != (level >= 2) || u.MayAdmin() != (level == 3) || u.Unrestricted() != (level == 3) {
-			t.Errorf("level %d: writes %v, administers %v", level, u.MayWrite(), u.MayAdmin())
+			t.Errorf("level %d: MayWrite() = %v, MayAdmin() = %v, Unrestricted() = %v, want writes from "+
+				"level 2 and the other two only at level 3",
+				level, u.MayWrite(), u.MayAdmin(), u.Unrestricted())
 		}
 		eachCommand([]byte("1"), func(spec *command.Spec, args [][]byte) {
 			err := u.Authorize(spec, args, 0)
@@ -165,7 +169,8 @@ func TestCategories_HaveEachCommandByWhatItCanDo(t *testing.T) {
 				needs = 3
 			}
 			if (err == nil) != (level >= needs) {
-				t.Errorf("level %d: %q: %v", level, args, err)
+				t.Errorf("level %d: Authorize(%q) = %v, want it to be allowed from level %d",
+					level, args, err, needs)
 			}
 		})
 	}
@@ -180,7 +185,7 @@ func TestPatterns_LimitAUserToAPrefix(t *testing.T) {
 	const odd, pattern = "[a] b*\\\x00?", `\[a]\x20b\*\\\x00\?*`
 	u := userWith(t, "+@all ~"+pattern+" &"+pattern)
 	if !u.MayOnPrefix(Get, []byte(odd)) || u.SeesKey([]byte("a b*\\\x00?")) || !u.SeesChannel([]byte(odd+"x")) {
-		t.Errorf("the rights are %q, want access only to keys and channels that start with %q", u.rights, odd)
+		t.Errorf("the user's rules are %q, want access only to keys and channels that start with %q", u.rights, odd)
 	}
 }
 
@@ -188,22 +193,22 @@ func TestActions_NeedTheRightsOfTheirCommands(t *testing.T) {
 	u := userWith(t, "+get +set +incrby %R~r* %W~w* ~g? db=0,1 (+del ~d*)")
 	in := func(db int, key string) []byte { return database.AppendKey(nil, db, []byte(key)) }
 	for what, right := range map[string]bool{
-		"get":                       u.MayOnKey(Get, in(1, "r1"), 0),
-		"get in another database":   !u.MayOnKey(Get, in(2, "r1"), 0),
-		"get without read":          !u.MayOnKey(Get, in(0, "w1"), 0),
-		"set":                       u.MayOnKey(Set, in(0, "w1"), 0),
-		"set with the old value":    !u.MayOnKey(Set, in(0, "w1"), UseRead),
-		"increment":                 u.MayOnKey(Increment, in(0, "g1"), 0) && !u.MayOnKey(Increment, in(0, "w1"), 0),
-		"one selector has it all":   u.MayOnKey(Delete, in(5, "d1"), 0) && !u.MayOnKey(Delete, in(0, "w1"), 0),
-		"prefix":                    u.MayOnPrefix(Get, in(0, "r1")) && !u.MayOnPrefix(Get, in(0, "g1")),
-		"prefix in all databases":   !userWith(t, "+get ~* db=0").MayOnPrefix(Get, nil),
-		"names":                     u.SeesKey(in(0, "w1")) && !u.SeesKey(in(2, "w1")) && !u.SeesKey(in(0, "x")),
-		"a write that only reads":   userWith(t, "+xreadgroup %R~*").MayWrite(),
-		"flush needs each database": !userWith(t, "+@all db=0").May(Flush),
-		"nil":                       !(*User)(nil).May(Get) && !new(User).SeesKey(nil),
+		"get":                        u.MayOnKey(Get, in(1, "r1"), 0),
+		"get in another database":    !u.MayOnKey(Get, in(2, "r1"), 0),
+		"get without read access":    !u.MayOnKey(Get, in(0, "w1"), 0),
+		"set":                        u.MayOnKey(Set, in(0, "w1"), 0),
+		"set with the old value":     !u.MayOnKey(Set, in(0, "w1"), UseRead),
+		"increment":                  u.MayOnKey(Increment, in(0, "g1"), 0) && !u.MayOnKey(Increment, in(0, "w1"), 0),
+		"one selector must allow it": u.MayOnKey(Delete, in(5, "d1"), 0) && !u.MayOnKey(Delete, in(0, "w1"), 0),
+		"prefix":                     u.MayOnPrefix(Get, in(0, "r1")) && !u.MayOnPrefix(Get, in(0, "g1")),
+		"prefix in all databases":    !userWith(t, "+get ~* db=0").MayOnPrefix(Get, nil),
+		"names":                      u.SeesKey(in(0, "w1")) && !u.SeesKey(in(2, "w1")) && !u.SeesKey(in(0, "x")),
+		"write on read-only keys":    userWith(t, "+xreadgroup %R~*").MayWrite(),
+		"flush needs all databases":  !userWith(t, "+@all db=0").May(Flush),
+		"nil":                        !(*User)(nil).May(Get) && !new(User).SeesKey(nil),
 	} {
 		if !right {
-			t.Errorf("%s: wrong", what)
+			t.Errorf("%s: the permission check returned the wrong result", what)
 		}
 	}
 }
@@ -226,12 +231,12 @@ func TestDelegation_GivesOnlyTheRightsThatAllUsersOnTheWayHave(t *testing.T) {
 			"EVAL s 0": "ok", "EVAL_RO s 0": "command eval_ro",
 		})
 		if u.MayAdmin() || u.SeesKey([]byte("a")) || u.SeesKey([]byte("c")) || !u.SeesKey([]byte("b")) {
-			t.Errorf("the delegated rights are %q, want access to the key b only, and no administration",
+			t.Errorf("Delegation() = %q, want access to key b only and no admin permission",
 				u.Delegation())
 		}
 	}
 	if _, err := node.Delegated("u", [][]byte{[]byte(">slow")}); err == nil {
-		t.Error("a client can make the node hash passwords")
+		t.Error("Delegated accepted a password rule, which would let a client make the node hash passwords")
 	}
 }
 
@@ -244,7 +249,7 @@ func TestAuthorize_DoesNotAllocate(t *testing.T) {
 				t.Fail()
 			}
 		}); n != 0 {
-			t.Errorf("%s: %v allocations", line, n)
+			t.Errorf("authorizing %s allocated %v times, want 0", line, n)
 		}
 	}
 }

@@ -20,10 +20,10 @@ const (
 	// errNoFile is Valkey's error text followed by a hint.
 	errNoFile = reason("This instance is not configured to use an ACL file: see the setting users-file")
 
-	errBusy            = reason("other changes of the users take too long; nothing was changed")
-	errAuthorChanged   = reason("your own user has changed in the meantime; nothing was changed")
-	errNoAdministrator = reason("at least one user must be on and have ACL SETUSER, " +
-		"otherwise nobody could change the users again")
+	errBusy            = reason("timed out waiting for other changes to the users; nothing was changed")
+	errAuthorChanged   = reason("your own user was modified while this command was running; nothing was changed")
+	errNoAdministrator = reason("at least one enabled user must be allowed to run ACL SETUSER, otherwise " +
+		"nobody could change the users again")
 )
 
 // clientDialect returns the dialect for ACL SETUSER rules and for requirepass. Unlike fileDialect,

@@ -41,7 +41,8 @@ func TestDefault_NeedsAPasswordFromOtherMachinesIfTheSettingsPromiseOne(t *testi
 		must(t, s.RequirePass(t.Context(), everybody, ""))
 		_, err := s.Login(nil, remote, DefaultName, "any")
 		if s.WithoutPassword(local, DefaultName) == nil || (err == nil) != allowed {
-			t.Errorf("allow-no-auth %v: %v", allowed, err)
+			t.Errorf("with allow-no-auth=%v, remote Login = %v, want remote logins only with allow-no-auth "+
+				"and local logins always", allowed, err)
 		}
 	}
 }
@@ -54,11 +55,11 @@ func TestPasswords_OfAUserShareOneDerivation(t *testing.T) {
 	}
 	for password, want := range map[string]int{"a": 1, "b": 0, "c": 1, "p": 1} {
 		if got := len(u.passwords.matching(password, derive)); got != want {
-			t.Errorf("%s matches %d hashes", password, got)
+			t.Errorf("password %q matches %d hashes, want %d", password, got, want)
 		}
 	}
 	s := usersWith(t, nil, func(c *config.Server) { *c = config.Default() })
 	if s.clientDialect().iterations != iterations {
-		t.Error("new passwords get a fast hash by default")
+		t.Error("the default settings do not hash new passwords with the full number of PBKDF2 iterations")
 	}
 }

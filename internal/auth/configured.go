@@ -89,7 +89,8 @@ func (m *Manager) saveRecord(ctx context.Context) {
 		return
 	}
 	if revision < m.record.revision {
-		m.logger.Error("changes of the users were lost, probably by a repair: check the users and their passwords",
+		m.logger.Error("changes to the users were lost, probably during a repair; check the users and "+
+			"their passwords",
 			"users", stored.summary())
 	}
 	m.record.revision = revision
@@ -101,7 +102,7 @@ func (m *Manager) saveRecord(ctx context.Context) {
 	if err := m.store.SaveUsersRecord(ctx, text); err == nil {
 		m.saved = text
 	} else if ctx.Err() == nil {
-		m.logger.Warn("this node cannot record its users file: the next edit may need ACL LOAD", "err", err)
+		m.logger.Warn("cannot save the state of the users file; the next edit may require ACL LOAD", "err", err)
 	}
 }
 
@@ -139,7 +140,7 @@ func (m *Manager) Reload(ctx context.Context) error {
 			return m.setProblem(err)
 		}
 		if !m.Known() {
-			return errors.New("the users file is not applied yet, because this node is still starting")
+			return errors.New("the users file has not been applied yet because this node is still starting")
 		}
 		if err := m.Sync(ctx); err != nil {
 			return m.setProblem(fmt.Errorf("the users file was not applied; send SIGHUP again: %w", err))
@@ -171,8 +172,8 @@ func (m *Manager) applyFile(ctx context.Context) error {
 		case err != nil:
 			return nil, err
 		case rotating:
-			m.logger.Warn("requirepass was already added to the user default, so its other passwords stay valid: " +
-				"remove them with ACL SETUSER when no client needs them")
+			m.logger.Warn("the new requirepass was already added to the default user, so its other " +
+				"passwords remain valid; remove them with ACL SETUSER once no client needs them")
 		case pending && m.settingsDecide():
 			next := m.withEdit(stored, configured)
 			if next.open() && !stored.open() {
@@ -187,8 +188,9 @@ func (m *Manager) applyFile(ctx context.Context) error {
 		case pending:
 			return configured, m.checkEdit(stored, configured)
 		case m.started.HasPasswords() && len(stored.differing(configured)) > 0:
-			m.logger.Warn("the cluster's users apply. They differ from users-file and requirepass, "+
-				"which have no new edit", "these_would", stored.changesTo(configured))
+			m.logger.Warn("the cluster's users differ from users-file and requirepass; keeping the "+
+				"cluster's users because those settings have not been edited",
+				"these_would", stored.changesTo(configured))
 		}
 		return stored, nil
 	})
@@ -218,8 +220,9 @@ func (m *Manager) isRotating(stored, configured userSet) bool {
 	return onlyPassword && added
 }
 
-const errWouldOpen = reason("the user default has a password or is off, and the new settings would let " +
-	`anyone in: start with --requirepass. If you want no password, then run CONFIG SET requirepass ""`)
+const errWouldOpen = reason("the default user has a password or is disabled, but the new settings would " +
+	`allow access without a password; start with --requirepass, and then run CONFIG SET requirepass "" if ` +
+	"you really want no password")
 
 // settingsDecide reports whether an edit to the settings overrides changes that clients have made.
 // This is true on a standalone node, unless only the users file was edited. Conflicts with the file
@@ -297,25 +300,26 @@ func (m *Manager) checkEdit(stored, configured userSet) error {
 	case len(before) == 0 && m.recordIncomplete:
 		why = "the file USERS in the data directory is damaged"
 	case len(before) == 0:
-		why = "a node that joins never applies its own users, and the cluster needs no password"
+		why = "a joining node never applies its own users; the cluster currently requires no password"
 	case overlap(before.differing(stored), affected):
-		why = fmt.Sprintf("the cluster's users have changed since its last version (%s)", before.changesTo(stored))
+		why = fmt.Sprintf("the cluster's users have changed since the previous version of this configuration (%s)",
+			before.changesTo(stored))
 	case m.recordIncomplete, m.changedUsers.includesAny(affected):
-		why = "the cluster may have applied this edit before, and then changed the users again"
+		why = "the cluster may already have applied this edit and then changed the users again"
 	case configured.open() && !stored.open():
-		why = "clients would need no password"
+		why = "clients would no longer need a password"
 	case m.checkAdministrator(stored, configured) != nil:
-		why = "no administrator would be left"
+		why = "no administrator would remain"
 	default:
 		return nil
 	}
 	if m.started.UsersFile == "" && m.started.InlineUsers == "" {
-		return fmt.Errorf("requirepass is not applied, because %s. CONFIG SET requirepass applies it", why)
+		return fmt.Errorf("requirepass was not applied because %s. Use CONFIG SET requirepass to apply it", why)
 	}
 	// The message deliberately does not suggest ACL LOAD, which could bring back a deleted user or
 	// a replaced password.
-	return fmt.Errorf("the users file %s is not applied, because %s. It would %s. "+
-		"Correct the file (ACL LIST shows the current users), or make that change with an ACL command",
+	return fmt.Errorf("the users file %s was not applied because %s. Applying it would %s. Correct the "+
+		"file (ACL LIST shows the current users), or make that change with an ACL command",
 		cmp.Or(m.started.UsersFile, "redis.conf"), why, stored.changesTo(configured))
 }
 

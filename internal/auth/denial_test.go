@@ -32,7 +32,7 @@ func TestDenial_BeginsAsInRedisAndNamesUserCommandAndKey(t *testing.T) {
 		"NOPERM User u has no permissions to run the 'native.FLUSH' command (it needs +flushall and alldbs)": u.Deny("native.FLUSH", Flush),
 	} {
 		if got == nil || got.Error() != want {
-			t.Errorf("got  %.300v\nwant %s", got, want)
+			t.Errorf("wrong denial message:\ngot  %.300v\nwant %s", got, want)
 		}
 	}
 }

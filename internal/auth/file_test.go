@@ -20,24 +20,24 @@ func hash(t testing.TB, password string) string {
 func TestUsersFile_BadUsersFilesAreRefusedWithAReasonAndNoSecret(t *testing.T) {
 	const secret = "hunter2-hunter2"
 	for name, tc := range map[string]struct{ text, want string }{
-		"TOML":              {"[users.a]\npassword = \"" + secret + "\"\n", "line 1: a line must begin with the word user"},
+		"TOML":              {"[users.a]\npassword = \"" + secret + "\"\n", "line 1: each line must begin"},
 		"password as hash":  {"# users\nuser a on #" + secret, "line 2: rule 2: The password hash"},
 		"password as rule":  {"user a on " + secret, "rule 2"},
-		"damaged hash":      {"user a on #pbkdf2-sha256$" + secret, "hash-password"},
+		"corrupt hash":      {"user a on #pbkdf2-sha256$" + secret, "hash-password"},
 		"unclosed quote":    {`user a ">` + secret, "quote"},
 		"unclosed selector": {"user a (>" + secret, "rule 1"},
-		"user twice":        {"user a\nuser a", "line 2: Duplicate user"},
+		"duplicate user":    {"user a\nuser a", "line 2: Duplicate user"},
 		"name with space":   {`user "a b"`, "Usernames"},
-		"huge":              {strings.Repeat("#\n", maxFileBytes), "too many"},
+		"huge":              {strings.Repeat("#\n", maxFileBytes), "too large"},
 	} {
 		_, err := fast().parse(tc.text)
 		switch {
 		case err == nil:
-			t.Errorf("%s: accepted", name)
+			t.Errorf("%s: parse succeeded, want an error", name)
 		case !strings.Contains(err.Error(), tc.want) || strings.Contains(err.Error(), "\n"):
-			t.Errorf("%s: %q is not one line with %q", name, err, tc.want)
+			t.Errorf("%s: parse error = %q, want a single line containing %q", name, err, tc.want)
 		case strings.Contains(err.Error(), "hunter2"):
-			t.Errorf("%s: the error shows the secret: %v", name, err)
+			t.Errorf("%s: the parse error reveals the secret: %v", name, err)
 		}
 	}
 }
@@ -55,10 +55,10 @@ func FuzzUsersFile(f *testing.F) {
 		doc, err := fast().parse(string(data))
 		runtime.ReadMemStats(&after)
 		if spent := after.TotalAlloc - before.TotalAlloc; spent > 64<<20 {
-			t.Errorf("%d bytes of file cost %d bytes of memory", len(data), spent)
+			t.Errorf("parsing %d bytes allocated %d bytes, want at most 64 MiB", len(data), spent)
 		}
 		if err != nil && strings.ContainsAny(err.Error(), "\r\n") {
-			t.Errorf("error of several lines: %q", err)
+			t.Errorf("parse error = %q, want a single line", err)
 		}
 		// Skip the round trip for large inputs, because the stored form is longer than the input
 		// and may exceed a size limit.
@@ -67,7 +67,7 @@ func FuzzUsersFile(f *testing.F) {
 		}
 		again, err := fast().parse(doc.String())
 		if err != nil || again.String() != doc.String() {
-			t.Errorf("parse(%q) returned the error %v or other users, want the same users", doc, err)
+			t.Errorf("parse(%q) failed or returned different users (error: %v), want the same users", doc, err)
 		}
 	})
 }

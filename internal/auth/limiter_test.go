@@ -53,10 +53,10 @@ func TestLimiter_MemoryOfTheLimiterIsBounded(t *testing.T) {
 		l.Take(netip.AddrFrom4(ip))
 	}
 	if len(l.buckets) > maxTracked {
-		t.Errorf("%d addresses are tracked", len(l.buckets))
+		t.Errorf("the limiter tracks %d addresses, want at most %d", len(l.buckets), maxTracked)
 	}
 	if l.Take(guilty) == nil {
-		t.Error("a flood of other addresses washed the guilty one out")
+		t.Error("a flood of other addresses evicted the locked-out address from the limiter")
 	}
 }
 
@@ -84,7 +84,7 @@ func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
 			}
 		}
 		if most := float64(perMinute) * (1 + forward.Minutes()); float64(failures) > most+1e-6 {
-			t.Fatalf("%d failures were heard, at most %.1f may be", failures, most)
+			t.Fatalf("the limiter allowed %d failed logins, want at most %.1f", failures, most)
 		}
 	})
 }
@@ -107,6 +107,7 @@ func TestLimiter_ReportsALockoutOnceAMinute(t *testing.T) {
 		}
 	}
 	if refusals != 150-taken || reports != 3 {
-		t.Errorf("150 s of attempts have %d refusals and %d reports, want %d and 3", refusals, reports, 150-taken)
+		t.Errorf("150 s of attempts produced %d rejections and %d reports, want %d and 3",
+			refusals, reports, 150-taken)
 	}
 }

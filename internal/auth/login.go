@@ -19,7 +19,7 @@ var ErrWrong = errors.New("wrong user name or password")
 // ErrLoading is returned for every login, valid or not, until the server has loaded the users. It
 // must not be modified.
 var ErrLoading = wire.NewError(wire.Loading,
-	"VegaDB is loading the dataset in memory, or waits for the users from a majority of the nodes")
+	"VegaDB is loading the dataset in memory, or is waiting for a majority of the nodes to confirm the users")
 
 // maxCachedLogins is the capacity of each of the two login caches, one for successful and one for
 // failed logins. Entries have a fixed size, so each cache stays below 2 MiB. When a cache is full,

@@ -106,7 +106,7 @@ func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, log
 		return nil, err
 	}
 	if settings.RequirePass != "" && !m.file.usesRequirePass() {
-		logger.Warn("requirepass has no effect, because the users file says how default logs in")
+		logger.Warn("requirepass has no effect because the users file defines how the default user logs in")
 	}
 	if settings.InMemory {
 		m.Changed(m.FirstUsers(), 1)
@@ -129,7 +129,8 @@ func (m *Manager) Configure(settings *config.Server) { m.live.Store(settings) }
 func (m *Manager) Attach(store Store) {
 	m.store = store
 	if err := m.loadRecord(); err != nil {
-		m.logger.Error("this node does not know which users file it had before, so it cannot apply an edit", "err", err)
+		m.logger.Error("cannot read the saved state of the users file, so edits to the file "+
+			"cannot be applied", "err", err)
 		m.recordIncomplete = true
 	}
 	m.revisionAtStart = m.record.revision
@@ -148,7 +149,7 @@ func (m *Manager) Attach(store Store) {
 func (m *Manager) Run(ctx context.Context) error {
 	password, err := m.store.NewOperatorPassword()
 	if err != nil {
-		m.logger.Warn("the user "+OperatorName+" has no new password", "err", err)
+		m.logger.Warn("cannot create a new password for the "+OperatorName+" user", "err", err)
 	}
 	if password != "" {
 		m.operatorPassword.Store(&password)
@@ -158,7 +159,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			return nil
 		}
 		if attempt == 0 {
-			m.logger.Warn("clients get LOADING until a majority of the nodes confirms the users")
+			m.logger.Warn("clients will receive LOADING until a majority of the nodes confirms the users")
 		}
 	}
 	var mustApply bool
@@ -170,12 +171,13 @@ func (m *Manager) Run(ctx context.Context) error {
 		return err
 	}
 	if err != nil {
-		m.logger.Error("the cluster keeps its users", "err", err)
+		m.logger.Error("cannot apply the configured users; keeping the cluster's users", "err", err)
 	}
 	m.acceptLogins()
 	if password := m.started.RequirePass; password != "" {
 		if _, err := m.Authenticate(DefaultName, password); err != nil {
-			m.logger.Warn("requirepass is not a password of the user default: CONFIG SET requirepass sets one")
+			m.logger.Warn("requirepass does not match any of the default user's passwords; use CONFIG SET " +
+				"requirepass to set it")
 		}
 	}
 	for {
@@ -199,7 +201,8 @@ func (m *Manager) acceptLogins() {
 	m.logUnusable(m.Follow())
 	close(m.accepting)
 	if _, open := m.Summary(); open && m.started.HasPasswords() {
-		m.logger.Warn("the user default needs no password: the line 'user default off' in the users file changes that")
+		m.logger.Warn("the default user does not require a password; add the line 'user default off' to " +
+			"the users file to disable it")
 	}
 }
 
@@ -251,7 +254,7 @@ func (m *Manager) noteChanges(document string, revision uint64) {
 
 func (m *Manager) logUnusable(err error) {
 	if err != nil {
-		m.logger.Error("this node accepts no login", "err", err)
+		m.logger.Error("cannot load the users; this node is rejecting all logins", "err", err)
 	}
 }
 
@@ -259,7 +262,7 @@ func (m *Manager) logUnusable(err error) {
 // returns "" if there is none.
 func (m *Manager) Problem() string {
 	if !m.Known() {
-		return "it accepts no login until a majority of the nodes confirms the users"
+		return "logins are rejected until a majority of the nodes confirms the users"
 	}
 	if problem := m.problem.Load(); problem != nil {
 		return *problem
@@ -328,9 +331,9 @@ func (m *Manager) update(ctx context.Context, by string, edit func(stored userSe
 		if !swapped {
 			continue
 		}
-		m.logger.Info("the users of the cluster have changed", "by", by, "changes", stored.changesTo(next))
+		m.logger.Info("the cluster's users have changed", "by", by, "changes", stored.changesTo(next))
 		if next.open() && !stored.open() {
-			m.logger.Warn("clients need no password any more", "by", by)
+			m.logger.Warn("clients no longer need a password", "by", by)
 		}
 		return nil
 	}

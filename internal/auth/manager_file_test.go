@@ -43,7 +43,7 @@ func TestFile_AnEditThatWouldUndoAChangeIsAnErrorUntilAPersonDecides(t *testing.
 			for _, n := range r.nodes {
 				n.edit(opsWith("a"))
 				apply(n)
-				n.wantProblem("would remove former, change the login of ops")
+				n.wantProblem("would remove former, change the credentials of ops")
 			}
 			r.want("ops", "b")
 			r.want("former", "a")
@@ -52,8 +52,9 @@ func TestFile_AnEditThatWouldUndoAChangeIsAnErrorUntilAPersonDecides(t *testing.
 		r.want("former", "")
 		first.wantProblem("")
 		second.wantProblem("")
-		if log := first.log.String(); !strings.Contains(log, `changes="remove former, change the login of ops"`) {
-			t.Errorf("ACL LOAD logs: %s", log)
+		if log := first.log.String(); !strings.Contains(log, `changes="remove former, change the `+
+			`credentials of ops"`) {
+			t.Errorf("the log after ACL LOAD does not list the changes: %s", log)
 		}
 		second.edit(opsWith("a") + "user app on >c\n")
 		apply(second)
@@ -83,7 +84,7 @@ func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
 		const ops = "user ops on >a ~* &* +@all\n"
 		n := r.add("user default on >a ~* +@all\n"+ops, "")
 		for file, problem := range map[string]string{
-			"user default on nopass ~* +@all\n": "no password",
+			"user default on nopass ~* +@all\n": "no longer need a password",
 			"":                                  "no administrator",
 		} {
 			n.edit(file)
@@ -123,7 +124,7 @@ func TestFile_AnEditThatAClientHasUndoneIsNotAppliedAgain(t *testing.T) {
 			running.wantProblem("")
 			down.restart()
 			down.reconnect()
-			down.wantProblem("may have applied this edit before")
+			down.wantProblem("may already have applied this edit")
 			r.want("tmp", "")
 		}
 	})
@@ -173,9 +174,9 @@ func TestRecord_IfItIsDamagedAnEditIsAnError(t *testing.T) {
 func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 	edited := opsWith("a") + "user visitor on >a ~* &* +@all\n"
 	for name, meanwhile := range map[string]func(*testNode){
-		"the node runs":                    func(*testNode) {},
+		"the node keeps running":           func(*testNode) {},
 		"it restarts with its old file":    (*testNode).restart,
-		"it has a record of release 0.1.0": nil,
+		"its record is from release 0.1.0": nil,
 	} {
 		bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
 			t.Log(name)
@@ -196,7 +197,7 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 			late.edit(edited)
 			for range 2 {
 				apply(late)
-				late.wantProblem("It would add visitor")
+				late.wantProblem("would add visitor")
 				r.want("visitor", "")
 			}
 
@@ -234,7 +235,7 @@ func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
 			synctest.Wait()
 			late.edit(meanwhile(t, late) + visitor)
 			late.restart()
-			late.wantProblem("It would add visitor")
+			late.wantProblem("would add visitor")
 			r.want("visitor", "")
 		})
 	}
@@ -268,7 +269,7 @@ func TestFile_NoEditIsAppliedAfterRevisionsThatTheNodeHasSkipped(t *testing.T) {
 		late.edit(opsWith("b"))
 		late.restart()
 		late.reconnect()
-		late.wantProblem("may have applied this edit before")
+		late.wantProblem("may already have applied this edit")
 		r.want("ops", "a")
 	})
 }
@@ -282,7 +283,7 @@ func TestFile_AfterAChangedPasswordIsRefusedUntilItHasThatPassword(t *testing.T)
 		apply(n)
 		n.wantProblem("Correct the file")
 		if strings.Contains(n.Problem(), "ACL LOAD") {
-			t.Errorf("the advice would bring back the old password: %s", n.Problem())
+			t.Errorf("Problem() recommends ACL LOAD, which would restore the old password: %s", n.Problem())
 		}
 		n.edit(opsWith("b") + app)
 		apply(n)

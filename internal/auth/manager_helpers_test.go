@@ -156,7 +156,7 @@ func (r *register) want(name, passwords string) {
 			}
 		}
 		if accepted != passwords {
-			r.t.Errorf("node %d lets %s in with %q, want %q", i, name, accepted, passwords)
+			r.t.Errorf("node %d: user %s can log in with passwords %q, want %q", i, name, accepted, passwords)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func (n *testNode) wantProblem(text string) {
 	n.r.t.Helper()
 	synctest.Wait()
 	if got := n.Problem(); !strings.Contains(got, text) || (text == "" && got != "") {
-		n.r.t.Errorf("the problem is %q, want %q", got, text)
+		n.r.t.Errorf("Problem() = %q, want %q", got, text)
 	}
 }
 
@@ -184,7 +184,8 @@ func bothWays(t *testing.T, test func(t *testing.T, r *register, apply func(*tes
 	inBubble(t, func(t *testing.T, r *register) {
 		test(t, r, func(n *testNode) {
 			if err := n.Reload(t.Context()); (err != nil) != (n.Problem() != "") {
-				t.Errorf("the error is %v, but the problem %q", err, n.Problem())
+				t.Errorf("Reload() = %v and Problem() = %q, want both or neither to report a failure",
+					err, n.Problem())
 			}
 		})
 	})

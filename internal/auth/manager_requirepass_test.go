@@ -126,7 +126,7 @@ func TestRequirePass_WithASaltedHashIsNoEdit(t *testing.T) {
 		n.settings.RequirePass = "a"
 		n.restart()
 		if len(r.revisions) != 1 {
-			t.Errorf("the users have changed: %q", r.revisions)
+			t.Errorf("the revisions are %q, want only the initial one", r.revisions)
 		}
 	})
 }

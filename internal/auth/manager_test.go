@@ -15,11 +15,11 @@ func TestStart_AcceptsNoLoginUntilAMajorityConfirmsTheUsers(t *testing.T) {
 		second.restart()
 		for _, password := range []string{"a", "b", "c"} {
 			if _, err := second.Authenticate("ops", password); err != ErrLoading {
-				t.Errorf("password %s: %v", password, err)
+				t.Errorf("Authenticate(ops, %s) = %v, want ErrLoading", password, err)
 			}
 		}
 		if u := second.Anonymous(netip.Addr{}); u != nil {
-			t.Errorf("a client without a login is %+v", u)
+			t.Errorf("Anonymous() = %+v, want nil", u)
 		}
 		second.wantProblem("majority")
 		second.reconnect()
@@ -41,19 +41,20 @@ func TestStart_GuestsStayOnlyIfTheClusterStillNeedsNoPassword(t *testing.T) {
 			second.restart()
 			guest := second.Anonymous(netip.Addr{})
 			if guest == nil || !guest.Guest || guest.MayAdmin() || guest.MayReceive(Subscribe, []byte("news")) {
-				t.Fatalf("the guest is %+v", guest)
+				t.Fatalf("Anonymous() = %+v, want a guest that can neither administer nor receive messages", guest)
 			}
 			if _, err := second.Authenticate(DefaultName, "any"); err != ErrLoading {
-				t.Errorf("a login: %v", err)
+				t.Errorf("Authenticate(default) = %v, want ErrLoading", err)
 			}
 			second.reconnect()
 			if now := second.Current(guest); (now != nil) != stays || (stays && now.Guest) {
-				t.Errorf("after %q, the guest is %+v", rules, now)
+				t.Errorf("after %q, Current(guest) = %+v, want a regular user: %t", rules, now, stays)
 			}
 			second.cutOff = true
 			second.restart()
 			if guest := second.Anonymous(netip.Addr{}); (guest != nil) != stays {
-				t.Errorf("a node that knows of %q has the guest %+v", rules, guest)
+				t.Errorf("after a restart that follows %q, Anonymous() = %+v, want a guest: %t",
+					rules, guest, stays)
 			}
 		})
 	}
@@ -73,7 +74,7 @@ func TestJoin_NeverAppliesTheUsersOfTheNewNode(t *testing.T) {
 		r.add("", "")
 		n := r.add(opsWith("a"), "")
 		n.restart()
-		n.wantProblem("the cluster needs no password")
+		n.wantProblem("requires no password")
 		r.want("ops", "")
 	})
 }
@@ -106,11 +107,11 @@ func TestChange_OfADeletedAdministratorAtALaggingNodeIsRefused(t *testing.T) {
 		gone, err := second.Authenticate("gone", "a")
 		must(t, err)
 		if second.Load(t.Context(), gone) == nil || second.Reload(t.Context()) == nil || second.Save(t.Context()) == nil {
-			t.Error("a node without a majority reports that its file and the users are equal")
+			t.Error("Load, Reload or Save succeeded on an isolated node, want all three to fail")
 		}
 		second.reconnect()
 		if err := second.SetUser(t.Context(), gone, "heir", []string{"on", ">a"}); err != errAuthorChanged {
-			t.Errorf("ACL SETUSER: %v", err)
+			t.Errorf("SetUser by a deleted user = %v, want errAuthorChanged", err)
 		}
 		r.want("heir", "")
 	})
@@ -124,10 +125,10 @@ func TestOperator_LogsInWithoutAMajorityButOnlyFromTheSameMachine(t *testing.T) 
 		here := netip.MustParseAddr("127.0.0.1")
 		there := netip.MustParseAddr("203.0.113.77")
 		if u, _ := n.Login(nil, there, OperatorName, "from-the-disk"); u != nil {
-			t.Error("another machine gets in")
+			t.Error("the operator logged in from a remote address")
 		}
 		if u, _ := n.Login(nil, here, OperatorName, ""); u != nil {
-			t.Error("a wrong password gets in")
+			t.Error("the operator logged in with the wrong password")
 		}
 		u, err := n.Login(nil, here, OperatorName, "from-the-disk")
 		must(t, err)
@@ -141,9 +142,9 @@ func TestDifferingUsers_NamesEachKindOfDifferenceOnce(t *testing.T) {
 	const same, source = "user same on #1 +get\n", "user gone on\nuser password on #1\nuser rights on +get\n"
 	const standby = "user extra on\nuser password on #2\nuser rights on +set\n"
 	if got, want := DifferingUsers(same+source, same+standby), "extra, gone, password, rights"; got != want {
-		t.Errorf("the differing users are %q, want %q", got, want)
+		t.Errorf("DifferingUsers() = %q, want %q", got, want)
 	}
 	if got := DifferingUsers(source, source); got != "none" {
-		t.Errorf("equal users differ in %q, want none", got)
+		t.Errorf(`DifferingUsers() of identical users = %q, want "none"`, got)
 	}
 }

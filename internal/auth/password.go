@@ -40,10 +40,11 @@ func HashIterations(password string, n int) (string, error) {
 		return "", errors.New("the password is empty")
 	}
 	if len(password) > maxPassword {
-		return "", fmt.Errorf("the password has %d bytes: at most %d are allowed", len(password), maxPassword)
+		return "", fmt.Errorf("the password is too long: %d bytes (limit %d)", len(password), maxPassword)
 	}
 	if n < minIterations || n > maxIterations {
-		return "", fmt.Errorf("%d iterations are outside %d to %d", n, minIterations, maxIterations)
+		return "", fmt.Errorf("invalid iteration count %d: must be between %d and %d",
+			n, minIterations, maxIterations)
 	}
 	p, err := passwords{}.hashOf(password, n)
 	return p.text(), err
@@ -80,22 +81,22 @@ func parseStored(text string) (stored, error) {
 	parts := strings.Split(text, "$")
 	if parts[0] != scheme || len(parts) != 4 {
 		return stored{}, errors.New(
-			"the password is not a hash: store the text that `vega-server hash-password` prints")
+			"the password is not a valid hash: use the output of `vega-server hash-password`")
 	}
 	n, err := strconv.Atoi(parts[1])
 	if err != nil || n < minIterations || n > maxIterations {
-		return stored{}, fmt.Errorf("the password hash's iterations are not a number from %d to %d",
+		return stored{}, fmt.Errorf("the password hash's iteration count must be a number between %d and %d",
 			minIterations, maxIterations)
 	}
 	salt, err := base64.RawStdEncoding.Strict().DecodeString(parts[2])
 	if err != nil || len(salt) < saltBytes || len(salt) > 64 {
 		return stored{}, errors.New(
-			"the password hash's salt is damaged: make a new one with `vega-server hash-password`")
+			"the password hash has an invalid salt: generate a new hash with `vega-server hash-password`")
 	}
 	hash, err := base64.RawStdEncoding.Strict().DecodeString(parts[3])
 	if err != nil || len(hash) != hashBytes {
 		return stored{}, errors.New(
-			"the password hash is incomplete or damaged: make a new one with `vega-server hash-password`")
+			"the password hash is truncated or corrupt: generate a new hash with `vega-server hash-password`")
 	}
 	return stored{n, salt, hash}, nil
 }
@@ -178,7 +179,7 @@ func (all passwords) matching(password string, deriver deriveFunc) (found passwo
 // with a single derivation.
 func (all passwords) hashOf(password string, n int) (stored, error) {
 	if len(password) > maxPassword {
-		return stored{}, reason(fmt.Sprintf("A password may have %d bytes", maxPassword))
+		return stored{}, reason(fmt.Sprintf("Passwords can be at most %d bytes long", maxPassword))
 	}
 	p := stored{iterations: n}
 	if i := slices.IndexFunc(all, func(p stored) bool { return p.iterations == n }); i >= 0 {

@@ -16,11 +16,11 @@ func TestHash_VerifiesItsPasswordAndNoOther(t *testing.T) {
 			t.Fatalf("parseStored(%q) failed: %v", text, err)
 		}
 		if len(passwords{s}.matching(password, derive)) != 1 {
-			t.Errorf("the password %q is not accepted", password)
+			t.Errorf("password %q does not match its own hash", password)
 		}
 		for _, wrong := range []string{"", password + "x", password[1:], strings.ToUpper(password) + " "} {
 			if len(passwords{s}.matching(wrong, derive)) != 0 {
-				t.Errorf("%q is accepted for %q", wrong, password)
+				t.Errorf("password %q matches the hash of %q", wrong, password)
 			}
 		}
 	}
@@ -33,19 +33,19 @@ func TestHash_IsSaltedAndCostly(t *testing.T) {
 	}
 	b, _ := Hash("same")
 	if a == b {
-		t.Error("two hashes of one password are equal: no salt")
+		t.Error("hashing the same password twice gave the same result, want different salts")
 	}
 	if !strings.HasPrefix(a, "pbkdf2-sha256$600000$") {
-		t.Errorf("%s does not carry its scheme and cost", a)
+		t.Errorf("Hash() = %s, want the prefix pbkdf2-sha256$600000$", a)
 	}
 	if _, err := Hash(""); err == nil {
-		t.Error("an empty password is hashed")
+		t.Error("Hash accepted an empty password, want an error")
 	}
 	if _, err := Hash(strings.Repeat("x", maxPassword+1)); err == nil {
-		t.Error("a password that no login can carry is hashed")
+		t.Error("Hash accepted a password longer than maxPassword, want an error")
 	}
 	if _, err := HashIterations("x", minIterations-1); err == nil {
-		t.Error("a cheap hash is made")
+		t.Error("HashIterations accepted fewer than minIterations, want an error")
 	}
 }
 
@@ -63,9 +63,9 @@ func TestHash_DamagedHashesAreRefusedWithoutBeingQuoted(t *testing.T) {
 	} {
 		_, err := parseStored(text)
 		if err == nil {
-			t.Errorf("%q is accepted", text)
+			t.Errorf("parseStored(%q) succeeded, want an error", text)
 		} else if strings.Contains(err.Error(), "my-secret") {
-			t.Errorf("the error shows the password: %v", err)
+			t.Errorf("the error from parseStored reveals the password: %v", err)
 		}
 	}
 }

@@ -19,7 +19,7 @@ func TestLearn_NeverGoesBackAndWaitsForFollow(t *testing.T) {
 	s := NewUsers(types.Table(), false)
 	must(t, s.Learn(wire.UsersUpdate{Revision: 3, Document: "user bob on nopass"}))
 	if s.Known() {
-		t.Error("the users apply before Follow")
+		t.Error("Known() = true before Follow, want false")
 	}
 	must(t, s.Follow())
 	must(t, s.Learn(wire.UsersUpdate{Revision: 2, Document: "user ann on nopass"}))
@@ -36,13 +36,13 @@ func TestExpired_IsNotPostponedByLaterChanges(t *testing.T) {
 		for revision := uint64(2); time.Since(start) < 2*gracePeriod; revision++ {
 			must(t, s.Learn(wire.UsersUpdate{Revision: revision, Document: "user ann on"}))
 			if want := time.Since(start) >= gracePeriod; s.Expired(1) != want || s.Expired(revision-1) {
-				t.Fatalf("after %v, Expired(1) = %v, want %v, and a valid previous revision",
+				t.Fatalf("after %v, Expired(1) = %v, want %v, and the previous revision must not have expired",
 					time.Since(start), s.Expired(1), want)
 			}
 			time.Sleep(pause)
 		}
 		if got, most := len(s.Newest().Replaced), int(gracePeriod/pause)+1; got > most {
-			t.Errorf("the server remembers %d changes, want at most %d", got, most)
+			t.Errorf("the server tracks %d replaced revisions, want at most %d", got, most)
 		}
 	})
 }
@@ -74,7 +74,8 @@ func TestRevoked_EndsOnlyWhatALateServerMayHaveAllowedWrongly(t *testing.T) {
 			age := wire.ReplacedUsers{Revision: 1, AgoMs: tc.changeAgo.Milliseconds()}
 			must(t, s.Learn(wire.UsersUpdate{Revision: 2, Replaced: []wire.ReplacedUsers{age}}))
 			if got := s.Revoked(ann, time.Now().Add(-tc.loginAgo)); got != tc.want {
-				t.Errorf("%q %v ago, login %v ago: Revoked = %v, want %v", tc.rules, tc.changeAgo, tc.loginAgo, got, tc.want)
+				t.Errorf("rules changed to %q %v ago, login %v ago: Revoked() = %v, want %v",
+					tc.rules, tc.changeAgo, tc.loginAgo, got, tc.want)
 			}
 		})
 	}
@@ -87,7 +88,8 @@ func TestEpoch_EndsOnlyWithALateChange(t *testing.T) {
 		age := wire.ReplacedUsers{Revision: 1, AgoMs: ago.Milliseconds()}
 		must(t, s.Learn(wire.UsersUpdate{Revision: 2, Document: "user ann", Replaced: []wire.ReplacedUsers{age}}))
 		if ended := work.Err() != nil; ended != want || s.Epoch().Err() != nil {
-			t.Errorf("change %v ago: work ended = %v, want %v, and a valid current epoch", ago, ended, want)
+			t.Errorf("change made %v ago: work canceled = %v, want %v, and the current epoch must still be active",
+				ago, ended, want)
 		}
 		cancel()
 	}

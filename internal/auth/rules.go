@@ -15,12 +15,13 @@ const (
 )
 
 var (
-	errTooManyRules = reason(fmt.Sprintf("A user may have %d rules, which may take %d MiB", maxRules, maxRuleBytes>>20))
-	errPasswords    = reason(fmt.Sprintf("A user may have %d passwords", maxPasswords))
-	errNoPassword   = reason("The password you are trying to remove from the user does not exist")
-	errClearText    = reason("A password must be given as a hash here")
-	errNameSpaces   = reason("Usernames can't contain spaces or null characters")
-	errNameSize     = reason(fmt.Sprintf("Usernames must have 1 to %d bytes", maxNameBytes))
+	errTooManyRules = reason(fmt.Sprintf("A user can have at most %d rules, using at most %d MiB",
+		maxRules, maxRuleBytes>>20))
+	errPasswords  = reason(fmt.Sprintf("A user can have at most %d passwords", maxPasswords))
+	errNoPassword = reason("The password you are trying to remove from the user does not exist")
+	errClearText  = reason("Only hashed passwords are accepted here")
+	errNameSpaces = reason("Usernames can't contain spaces or null characters")
+	errNameSize   = reason(fmt.Sprintf("Usernames must be between 1 and %d bytes long", maxNameBytes))
 )
 
 // RuleError reports an ACL rule that cannot be applied. Its message quotes the rule, which may

@@ -46,7 +46,7 @@ func TestRules_AreListedAsByValkey(t *testing.T) {
 		"(+get) clearselectors ()": "off resetchannels -@all (resetchannels -@all)",
 	} {
 		if got := userWith(t, rules).Line(); got != "user u "+want {
-			t.Errorf("%q: %s, want %s", rules, got, want)
+			t.Errorf("with rules %q, Line() = %s, want the rules %s", rules, got, want)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestRules_AreRefusedWithTheReasonOfRedis(t *testing.T) {
 	} {
 		_, err := fast().edit("u", nil, strings.Fields(rules))
 		if e, ok := errors.AsType[*RuleError](err); !ok || e.Err != want {
-			t.Errorf("%.40q: %.200v, want %v", rules, err, want)
+			t.Errorf("edit(%.40q) = %.200v, want %v", rules, err, want)
 		}
 	}
 }
@@ -110,7 +110,7 @@ func TestStoredUsers_HaveTheRightsThatWereSet(t *testing.T) {
 		}
 		for _, line := range []string{"GET a", "SET b1 1", "INCR a)", "SELECT 1", "CONFIG SET a b", "PUBLISH a b", "KEYS *"} {
 			if want, got := verdict(t, user, line), verdict(t, loaded, line); got != want {
-				t.Fatalf("%q: %s: %s, want %s", rules, line, got, want)
+				t.Fatalf("rules %q: after loading, verdict(%s) = %s, want %s", rules, line, got, want)
 			}
 		}
 	}
@@ -126,17 +126,17 @@ func TestACLFile_LoadsWhatRedisAndValkeySave(t *testing.T) {
 	want := "user ann on #" + hashOfP + " ~* resetchannels +@all -debug -@search\n" +
 		"user bob on #" + hashOfP + " resetchannels -@all (%W~w* resetchannels -@all +set) (%R~r* resetchannels -@all +get)\n"
 	if got := doc.String(); got != want {
-		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+		t.Errorf("wrong users after parsing:\ngot:\n%s\nwant:\n%s", got, want)
 	}
 	for text, want := range map[string]string{
 		"user a on\nuser a off": "line 2: Duplicate user 'a' found",
 		"user a on hunter2":     "line 1: rule 2: Syntax error",
 		"user a on -flushal":    "line 1: rule 2: " + string(errUnknown),
-		"user a on\nhunter2 is set": "line 2: a line must begin with the word user and a name, as in an ACL file of Redis: " +
-			"user shop on #HASH ~shop:* +@all",
+		"user a on\nhunter2 is set": `line 2: each line must begin with the word "user" and a name, as in ` +
+			"a Redis ACL file, for example: user shop on #HASH ~shop:* +@all",
 	} {
 		if _, err := fast().parse(text); err == nil || err.Error() != want {
-			t.Errorf("%q: %v, want %s", text, err, want)
+			t.Errorf("parse(%q) = %v, want the error %s", text, err, want)
 		}
 	}
 }

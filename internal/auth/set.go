@@ -83,18 +83,18 @@ func DifferingUsers(document, other string) string { return shortList(differingL
 func (s userSet) changesTo(next userSet) string {
 	var changes []string
 	for _, name := range s.differing(next) {
-		verb := "change the login and the rights of "
+		verb := "change the credentials and permissions of "
 		switch was, now := s[name], next[name]; {
 		case was == nil:
 			verb = "add "
 		case now == nil:
 			verb = "remove "
 		case was.enabled && !now.enabled:
-			verb = "turn off "
+			verb = "disable "
 		case was.rights == now.rights:
-			verb = "change the login of "
+			verb = "change the credentials of "
 		case was.sameLogin(now.credentials):
-			verb = "change the rights of "
+			verb = "change the permissions of "
 		}
 		changes = append(changes, verb+name)
 	}

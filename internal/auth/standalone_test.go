@@ -70,7 +70,7 @@ func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testi
 		n.settings.InlineUsers = "user default on nopass ~* &* +@all\n"
 		n.restart()
 		if err := <-n.ended; !errors.Is(err, errWouldOpen) || n.Known() {
-			t.Fatalf("Run returned %v and accepts logins: %t, want a refusal and no logins", err, n.Known())
+			t.Fatalf("Run() = %v and Known() = %t, want errWouldOpen and false", err, n.Known())
 		}
 		n.settings.RequirePass = "b" // as the error advises
 		n.restart()
@@ -98,7 +98,7 @@ func TestRemovedCommands_NoRuleBringsThemBack(t *testing.T) {
 					args := [][]byte{[]byte(command), []byte("async")}
 					err := user.Authorize(types.Table().Find(command), args, 0)
 					if got := err == nil; got != want {
-						t.Errorf("%s may run %s: %t, want %t", name, command, got, want)
+						t.Errorf("user %s is allowed to run %s: got %t, want %t", name, command, got, want)
 					}
 				}
 			}
@@ -106,7 +106,8 @@ func TestRemovedCommands_NoRuleBringsThemBack(t *testing.T) {
 		n.settings.RemovedCommands = ""
 		n.restart()
 		if !n.Find("app").Unrestricted() {
-			t.Errorf("without the setting, app has the rules %q, want all rights", n.Find("app").Rules())
+			t.Errorf("after RemovedCommands was cleared, app's rules are %q, want unrestricted access",
+				n.Find("app").Rules())
 		}
 	})
 }

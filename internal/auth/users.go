@@ -129,7 +129,7 @@ func (s *Users) applyNewest() error {
 func (s *Users) parseStored(document string) (userSet, error) {
 	users, err := dialect{commands: s.commands, anyName: true}.parse(document)
 	if err != nil {
-		return nil, fmt.Errorf("the cluster's users: %w", err)
+		return nil, fmt.Errorf("invalid cluster users: %w", err)
 	}
 	return users, nil
 }
@@ -195,7 +195,7 @@ func (s *Users) Find(name string) *User { return s.table.Load().users[name] }
 func (s *Users) Summary() (text string, open bool) {
 	t := s.table.Load()
 	if t.revision == 0 {
-		return "not known until a majority of the nodes answers", false
+		return "unknown until a majority of the nodes responds", false
 	}
 	return t.users.summary(), t.users.open()
 }

@@ -61,13 +61,15 @@ func TestLogin_OnlyTheRightPasswordOfAKnownUserGetsIn(t *testing.T) {
 		for range 2 { // the second attempt may hit the cache
 			u, err := s.Authenticate(tc.name, tc.password)
 			if (err == nil) != tc.want || (u != nil) != tc.want {
-				t.Errorf("%s with %.10q: %v, %v", tc.name, tc.password, u, err)
+				t.Errorf("Authenticate(%q, %.10q) = %v, %v, want success: %t",
+					tc.name, tc.password, u, err, tc.want)
 			}
 			if !tc.want && !errors.Is(err, ErrWrong) {
-				t.Errorf("%s with %.10q: the error %v tells more than ErrWrong", tc.name, tc.password, err)
+				t.Errorf("Authenticate(%s, %.10q) = %v, want ErrWrong, which reveals nothing about the user",
+					tc.name, tc.password, err)
 			}
 			if u != nil && u.Name != tc.name {
-				t.Errorf("%s got in as %s", tc.name, u.Name)
+				t.Errorf("Authenticate(%s) returned user %s", tc.name, u.Name)
 			}
 		}
 	}
@@ -81,7 +83,7 @@ func TestLogin_UnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
 		spent.Store(0)
 		s.Authenticate(tc[0], tc[1])
 		if got := spent.Load(); got != 2*minIterations {
-			t.Errorf("login of %s with %s cost %d iterations, want %d", tc[0], tc[1], got, 2*minIterations)
+			t.Errorf("Authenticate(%s, %s) cost %d iterations, want %d", tc[0], tc[1], got, 2*minIterations)
 		}
 	}
 }
@@ -94,12 +96,12 @@ func TestLogin_RepeatedLoginIsRememberedAndANewGuessIsNot(t *testing.T) {
 			t.Fatal(err)
 		}
 		if (spent.Load() == 0) != (i > 0) {
-			t.Errorf("login %d cost %d iterations", i, spent.Load())
+			t.Errorf("login %d cost %d iterations, want only the first login to compute a hash", i, spent.Load())
 		}
 		spent.Store(0)
 		s.Authenticate("alice", fmt.Sprint("bad", i))
 		if spent.Load() == 0 {
-			t.Error("a wrong password cost nothing: it can be guessed fast")
+			t.Error("a new wrong password cost no iterations, which would allow fast guessing")
 		}
 	}
 }
@@ -113,7 +115,7 @@ func TestLogin_RememberedLoginsAreBounded(t *testing.T) {
 		s.Authenticate("ann", fmt.Sprint(i))
 	}
 	if len(s.logins.right) != maxRemembered || len(tab.attempts) != maxRemembered {
-		t.Errorf("%d right and %d wrong logins are remembered, want %d of each",
+		t.Errorf("the caches hold %d successful and %d failed logins, want %d of each",
 			len(s.logins.right), len(tab.attempts), maxRemembered)
 	}
 }
@@ -136,21 +138,21 @@ func TestLogin_OneStalePasswordCostsOneTokenAndOneHash(t *testing.T) {
 			for range 50 {
 				pool.Go(func() {
 					if _, err := s.Login(l, balancer, name, "stale"); err != ErrWrong {
-						t.Errorf("%s with the stale password gets %v, want ErrWrong", name, err)
+						t.Errorf("Login(%s) with the stale password = %v, want ErrWrong", name, err)
 					}
 				})
 			}
 			pool.Wait()
 		}
 		if got := spent.Swap(0); got != 2*minIterations {
-			t.Errorf("150 attempts of %s cost %d iterations, want %d", name, got, 2*minIterations)
+			t.Errorf("150 login attempts as %s cost %d iterations, want %d", name, got, 2*minIterations)
 		}
 		if _, err := s.Login(l, balancer, "bob", "build"); err != nil {
-			t.Errorf("another client of the same address gets %v, want a login", err)
+			t.Errorf("Login by another client at the same address = %v, want success", err)
 		}
 		spent.Store(0)
 		if s.Login(l, netip.MustParseAddr("192.0.2.2"), name, "stale"); spent.Load() == 0 {
-			t.Error("another address can see that this password was tried before")
+			t.Error("a login from another address hit the cache, which reveals that the password was tried before")
 		}
 	}
 }
@@ -167,12 +169,12 @@ func TestLogin_LockedOutAddressLearnsNothingAboutAnyPassword(t *testing.T) {
 	} {
 		_, err := s.Login(l, balancer, login[0], login[1])
 		if _, limited := errors.AsType[*LimitedError](err); !limited {
-			t.Errorf("during the lockout, %q gets %v, want a LimitedError", login, err)
+			t.Errorf("during the lockout, Login(%q) = %v, want a LimitedError", login, err)
 		}
 	}
 	now = now.Add(30 * time.Second)
 	if _, err := s.Login(l, balancer, "bob", "build"); err != nil {
-		t.Errorf("a right password that the limiter had refused gets %v later, want a login", err)
+		t.Errorf("after the lockout, Login with the correct password = %v, want success", err)
 	}
 }
 
@@ -180,11 +182,11 @@ func TestLogin_WrongPasswordWorksAsSoonAsItIsSet(t *testing.T) {
 	s, _, _ := someUsers(t)
 	l := frozenLimiter(5)
 	if _, err := s.Login(l, balancer, "alice", "next"); err != ErrWrong {
-		t.Fatalf("before the change, the login gets %v, want ErrWrong", err)
+		t.Fatalf("before the password was set, Login = %v, want ErrWrong", err)
 	}
 	must(t, s.SetUser(t.Context(), everybody, "alice", []string{"#" + hash(t, "next")}))
 	if _, err := s.Login(l, balancer, "alice", "next"); err != nil {
-		t.Errorf("after the change, the login gets %v, want none", err)
+		t.Errorf("after the password was set, Login = %v, want success", err)
 	}
 }
 
@@ -197,7 +199,7 @@ func TestHash_OfARuleMayHaveTheSignThatHashPasswordPrints(t *testing.T) {
 	}{{rule, true}, {"!" + rule, false}, {"#" + rule, true}} {
 		must(t, s.SetUser(t.Context(), everybody, "alice", []string{step.rule}))
 		if _, err := s.Authenticate("alice", "next"); (err == nil) != step.logsIn {
-			t.Errorf("after the rule %.10s, the login gets %v, want success: %v", step.rule, err, step.logsIn)
+			t.Errorf("after rule %.10s, Authenticate = %v, want success: %v", step.rule, err, step.logsIn)
 		}
 	}
 }
@@ -211,16 +213,17 @@ func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 
 	writeFile(t, fs, "users.acl", "user alice on #forgot-to-hash\n")
 	if err := s.Reload(t.Context()); err == nil {
-		t.Fatal("a bad file is taken")
+		t.Fatal("Reload of an invalid file succeeded, want an error")
 	}
 	if _, err := s.Authenticate("alice", "wonder"); err != nil || len(s.All()) != 3 || s.Current(alice) != alice {
-		t.Errorf("a bad file changed something: %v, %d users", err, len(s.All()))
+		t.Errorf("after a failed Reload, Authenticate = %v and there are %d users, want the same 3 users as before",
+			err, len(s.All()))
 	}
 	if err := fs.Remove("users.acl"); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Reload(t.Context()); err == nil {
-		t.Fatal("a missing file is taken")
+		t.Fatal("Reload of a missing file succeeded, want an error")
 	}
 
 	writeFile(t, fs, "users.acl", fmt.Sprintf("user alice on #%s ~* +@read\n", hash(t, "changed")))
@@ -228,16 +231,16 @@ func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.Authenticate("alice", "wonder"); !errors.Is(err, ErrWrong) {
-		t.Errorf("the old password, which was remembered, still works: %v", err)
+		t.Errorf("Authenticate with the old, cached password = %v, want ErrWrong", err)
 	}
 	if u, err := s.Authenticate("alice", "changed"); err != nil || u.MayWrite() {
 		t.Errorf("Authenticate with the changed password = %+v, %v, want a user who may not write", u, err)
 	}
 	if u := s.Current(alice); u == nil || u.MayWrite() {
-		t.Errorf("Current(alice) = %+v", u)
+		t.Errorf("Current(alice) = %+v, want a read-only user", u)
 	}
 	if s.Find("bob") != nil {
-		t.Error("bob was removed and is still there")
+		t.Error("Find(bob) returned a user after bob was removed from the file")
 	}
 }
 
@@ -255,7 +258,7 @@ func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 	var wg sync.WaitGroup
 	login := func() {
 		if _, err := s.Login(l, addr, "bob", "build"); err != nil {
-			t.Errorf("one of a pool that opens together is refused: %v", err)
+			t.Errorf("one of several identical concurrent logins failed: %v", err)
 		}
 	}
 	wg.Go(login)
@@ -266,7 +269,7 @@ func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 	close(release)
 	wg.Wait()
 	if n := len(s.table.Load().attempts); n != 0 {
-		t.Errorf("%d attempts are left over", n)
+		t.Errorf("%d attempts are still tracked after the logins succeeded, want 0", n)
 	}
 }
 
@@ -278,7 +281,7 @@ func TestLogin_FailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
 	good := netip.MustParseAddr("192.0.2.2")
 	for range 10 {
 		if _, err := s.Login(l, good, "alice", "wonder"); err != nil {
-			t.Fatalf("logins that succeed are limited: %v", err)
+			t.Fatalf("Login with the correct password = %v, want successful logins not to be limited", err)
 		}
 	}
 	for i := range 3 {
@@ -289,17 +292,17 @@ func TestLogin_FailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
 	spent.Store(0)
 	var limited *LimitedError
 	if _, err := s.Login(l, bad, "alice", "wonder"); !errors.As(err, &limited) || limited.RetryAfter != 20*time.Second {
-		t.Errorf("after three failures: %v", err)
+		t.Errorf("after three failures, Login = %v, want a LimitedError with RetryAfter 20s", err)
 	}
 	if spent.Load() != 0 {
-		t.Error("a limited address still costs derivations")
+		t.Error("a login from a locked-out address computed a hash")
 	}
 	if _, err := s.Login(l, good, "alice", "wonder"); err != nil {
-		t.Errorf("another address is limited too: %v", err)
+		t.Errorf("Login from another address = %v, want success", err)
 	}
 	now = now.Add(20 * time.Second)
 	if _, err := s.Login(l, bad, "alice", "wonder"); err != nil {
-		t.Errorf("after the time it was told to wait: %v", err)
+		t.Errorf("after waiting for RetryAfter, Login = %v, want success", err)
 	}
 }
 
@@ -350,7 +353,7 @@ func TestLogin_FailsIfThePasswordIsReplacedDuringTheCheck(t *testing.T) {
 		return derive(password, salt, n)
 	}
 	if _, err := s.Authenticate("bob", "build"); err != ErrWrong {
-		t.Errorf("the old password: %v", err)
+		t.Errorf("Authenticate with the old password = %v, want ErrWrong", err)
 	}
 }
 
@@ -380,7 +383,8 @@ func TestLogin_AddressesShareTheHashOfARightPasswordButNotOfAGuess(t *testing.T)
 					_, err := s.Login(l, addr, "shop", password)
 					limited := l.Take(addr) != nil
 					if wrong := password != "right"; (err != nil) != wrong || limited != wrong {
-						t.Errorf("Login(%q) = %v, and uses up the limit: %t", password, err, limited)
+						t.Errorf("Login(%q) = %v and consumed a token: %t, want a failure and a consumed token: %t",
+							password, err, limited, wrong)
 					}
 				}()
 				synctest.Wait()
@@ -409,7 +413,7 @@ func TestLogin_IsRememberedWhileTheUserHasThePassword(t *testing.T) {
 		spent.Store(0)
 		u, err := s.Authenticate("alice", "wonder")
 		if (u == s.Find("alice")) != step.logsIn || (spent.Load() == 0) != step.logsIn {
-			t.Errorf("after %s %s: got %v for %d iterations, want a cached login: %t",
+			t.Errorf("after SetUser(%s, %s), Authenticate = %v and cost %d iterations, want a cached login: %t",
 				step.user, step.rule, err, spent.Load(), step.logsIn)
 		}
 	}

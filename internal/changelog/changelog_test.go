@@ -103,11 +103,13 @@ type judge struct {
 func (j *judge) each(txn *Transaction) error {
 	write := txn.Parts[0].Ops[0]
 	if (len(txn.Parts) != j.logs.parts[write]) != txn.Partial {
-		j.t.Fatalf("write %d has %d of %d parts; partial: %v", write, len(txn.Parts), j.logs.parts[write], txn.Partial)
+		j.t.Fatalf("write %d has %d of %d parts, but Partial = %v",
+			write, len(txn.Parts), j.logs.parts[write], txn.Partial)
 	}
 	for _, part := range txn.Parts {
 		if part.Ops[0] != write || part.Index <= j.last[part.Partition] {
-			j.t.Fatalf("write %d has the part %+v", write, part.Record)
+			j.t.Fatalf("write %d contains part %+v, which is out of order or belongs to another write",
+				write, part.Record)
 		}
 		j.last[part.Partition] = part.Index
 	}
@@ -134,7 +136,7 @@ func TestMerger_DeliversEachWriteOnceAndWholeAlsoFromItsOwnPosition(t *testing.T
 		}
 		slices.Sort(j.seen)
 		if len(j.seen) != len(l.parts) || len(slices.Compact(j.seen)) != len(l.parts) {
-			t.Fatalf("of %d writes, it has delivered %v", len(l.parts), j.seen)
+			t.Fatalf("delivered writes = %[2]v, want each of the %[1]d writes exactly once", len(l.parts), j.seen)
 		}
 	})
 }
@@ -151,7 +153,7 @@ func TestMerger_BeginsBetweenThePartsOfABatch(t *testing.T) {
 		}
 		m := NewMerger(uneven)
 		if err := Drain(context.Background(), l, m, j.each); err != nil || !m.Reached(end) {
-			t.Fatalf("from %v, it ends at %v and not at %v: %v", uneven, m.Position(), end, err)
+			t.Fatalf("Drain from %v stopped at %v, want %v (error: %v)", uneven, m.Position(), end, err)
 		}
 	})
 }
@@ -164,7 +166,7 @@ func TestMerger_StopAtOnePartKeepsBackTheWholeBatch(t *testing.T) {
 		m.Stop = func(partition int, r *Record) bool { return partition == 1 && r.Time == 3 }
 		err := Drain(context.Background(), l, m, func(txn *Transaction) error {
 			if txn.Partial || slices.ContainsFunc(txn.Parts, func(p Part) bool { return m.Stop(p.Partition, p.Record) }) {
-				t.Fatalf("it delivers %+v", txn)
+				t.Fatalf("Drain delivered %+v, which is partial or includes a record that Stop matches", txn)
 			}
 			return j.each(txn)
 		})
@@ -187,7 +189,7 @@ func TestMerger_IsCompleteUpToTheTimeOfItsSlowestPartition(t *testing.T) {
 	}
 	for i, step := range steps {
 		if step.do(); m.Complete() != step.want {
-			t.Errorf("after step %d: %d, want %d", i, m.Complete(), step.want)
+			t.Errorf("after step %d, Complete() = %d, want %d", i, m.Complete(), step.want)
 		}
 	}
 }
@@ -239,10 +241,10 @@ func TestFile_ReturnsItsPageOrReportsDamage(t *testing.T) {
 		flipped := bytes.Clone(file)
 		flipped[at] ^= 4
 		if _, err := read(flipped); err != ErrDamaged {
-			t.Errorf("a flipped bit at %d: %v", at, err)
+			t.Errorf("read with a bit flipped in byte %d: error = %v, want ErrCorrupt", at, err)
 		}
 		if _, err := read(file[:at]); err != ErrDamaged && (at != HeaderBytes || err != io.EOF) {
-			t.Errorf("cut at %d: %v", at, err)
+			t.Errorf("read of a file truncated to %d bytes: error = %v, want ErrCorrupt", at, err)
 		}
 	}
 }
@@ -253,7 +255,7 @@ func TestPosition_NamesEachTimelineOnce(t *testing.T) {
 		{Partition: 2, Index: 9, Timeline: 0x9f3c01aa}, {Partition: 3}}
 	cluster, parsed, err := ParsePosition(p.Text("5f1c09ab0123"))
 	if got := NewMerger(parsed).Position(); err != nil || !slices.Equal(got, p) || p.Text(cluster) != text {
-		t.Errorf("%s is %v: %v", p.Text(cluster), got, err)
+		t.Errorf("position %q parsed as %v, %v; want text %q and position %v", p.Text(cluster), got, err, text, p)
 	}
 }
 
@@ -271,7 +273,8 @@ func TestLineage_RefusesACursorAfterAFork(t *testing.T) {
 		l = l.With(Branch{Timeline(100 + i), uint64(100 + i)})
 	}
 	if len(l) != maxBranches || l.Check(Cursor{Index: 19, Timeline: 7}) == nil || l.At(20) != 8 {
-		t.Errorf("%d branches, from %v", len(l), l[0])
+		t.Errorf("history has %d branches starting with %v, want %d starting with timeline 8",
+			len(l), l[0], maxBranches)
 	}
 }
 
@@ -281,7 +284,7 @@ func TestFileName_RoundTrips(t *testing.T) {
 			t.Errorf("ParseFileName(%q) = %+v, %v, want the same fields", want.String(), got, ok)
 		}
 		if _, ok := ParseFileName(want.String() + ".tmp"); ok {
-			t.Errorf("%s.tmp is accepted", want)
+			t.Errorf("ParseFileName accepted %s.tmp, want it rejected", want)
 		}
 	}
 }
@@ -300,7 +303,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		for n := 0; m.Next() != nil; n++ {
 			if n >= len(page.Records) {
-				t.Fatal("more transactions than records")
+				t.Fatal("Next returned more transactions than the page has records")
 			}
 		}
 	})

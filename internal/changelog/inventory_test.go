@@ -12,7 +12,7 @@ func TestReach_JoinsTheSpansOfNodesButNoGap(t *testing.T) {
 		{2, 0, 10, 0, 0}, {2, 12, 12, NoBaseSnapshot, 0},
 	}, nil)
 	if since != 700 || !slices.Equal(lacking, []int{2, 3}) {
-		t.Errorf("since %d, lacking %v", since, lacking)
+		t.Errorf("Reach() = %d, %v, want 700, [2 3]", since, lacking)
 	}
 }
 
@@ -42,6 +42,6 @@ func TestAddStall_MergesOverlapsAndKeepsTheLongest(t *testing.T) {
 		all = AddStall(all, s, 2)
 	}
 	if want := []Stall{{0, 12}, {30, 37}}; !slices.Equal(all, want) {
-		t.Errorf("the stalls are %v, want %v", all, want)
+		t.Errorf("stalls = %v, want %v", all, want)
 	}
 }

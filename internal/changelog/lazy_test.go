@@ -22,7 +22,7 @@ func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsDamage(t *testing.T) {
 	var got []byte
 	for i, r := range page.Records {
 		if unread := r.Unread != nil; unread != (sizes[i] > LargeOpsBytes) {
-			t.Errorf("ops of %d bytes: unread is %v", sizes[i], unread)
+			t.Errorf("record with %d bytes of ops: Unread is set = %v, want %v", sizes[i], unread, !unread)
 		}
 		if r.Unread != nil {
 			if r.Ops, err = io.ReadAll(r.Unread); err != nil {
@@ -32,10 +32,10 @@ func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsDamage(t *testing.T) {
 		got = r.Append(got)
 	}
 	if !bytes.Equal(got, records) {
-		t.Error("the records differ")
+		t.Error("re-encoded records differ from the originals")
 	}
 	block[len(block)-1]++
 	if _, _, err := ReadBlockLazily(bytes.NewReader(block), 0, int64(len(block))); !errors.Is(err, ErrDamaged) {
-		t.Errorf("with damaged ops, the error is %v", err)
+		t.Errorf("ReadBlockLazily with corrupt ops: error = %v, want ErrCorrupt", err)
 	}
 }

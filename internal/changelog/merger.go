@@ -120,7 +120,7 @@ func (m *Merger) Complete() (complete int64) {
 func (m *Merger) Add(partition int, page Page) error {
 	q := m.byNumber[partition]
 	if q == nil || len(q.records) > 0 || page.After != q.Index {
-		return fmt.Errorf("partition %d: the page after index %d is not the next one", partition, page.After)
+		return fmt.Errorf("partition %d: received the page after index %d out of order", partition, page.After)
 	}
 	if err := page.Lineage.Check(q.Cursor); err != nil {
 		return err

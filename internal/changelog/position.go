@@ -62,7 +62,7 @@ func ParsePosition(text string) (cluster string, p Position, err error) {
 		number, badNumber := strconv.ParseUint(name, 10, 14)
 		index, badIndex := strconv.ParseUint(place, 10, 63)
 		if cmp.Or(badTimeline, badNumber, badIndex) != nil || p.find(int(number)) != nil || len(cluster) != ClusterDigits {
-			return "", nil, fmt.Errorf("%.80q is not a position of a change feed", text)
+			return "", nil, fmt.Errorf("%.80q is not a position in the change feed", text)
 		}
 		p = append(p, Cursor{Partition: int(number), Index: index, Timeline: timeline})
 	}
@@ -95,7 +95,7 @@ func (p Position) Check(ends []End) error {
 	}
 	for _, end := range ends {
 		if p.find(end.Partition) == nil && !later[end.Partition] {
-			return fmt.Errorf("the position is incomplete: it lacks partition %d", end.Partition)
+			return fmt.Errorf("the position is incomplete: partition %d is missing", end.Partition)
 		}
 	}
 	return nil

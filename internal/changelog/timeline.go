@@ -95,8 +95,9 @@ type TimelineError struct {
 }
 
 func (e *TimelineError) Error() string {
-	return fmt.Sprintf("index %d of partition %d is on timeline %v in the position, but the log has timeline %v "+
-		"from index %d on: the data was set back to a copy, or has lost its last writes",
+	return fmt.Sprintf("the position expects index %d of partition %d to be on timeline %v, but the log is "+
+		"on timeline %v starting at index %d: the data was rolled back to an older copy or lost its "+
+		"most recent writes",
 		e.Index, e.Partition, e.Timeline, e.Found.Timeline, e.Found.From)
 }
 

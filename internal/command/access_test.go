@@ -5,7 +5,7 @@ import "testing"
 func TestAccess_IsForAdministratorsUnlessACommandIsOpened(t *testing.T) {
 	for _, spec := range []*Spec{{Name: "new"}, {Name: "new", Flags: FlagWrite}, {Name: "new", Kind: KindEngine}} {
 		if got := spec.defaultAccess(); got != AccessAdmin {
-			t.Errorf("%+v has the access %d", spec, got)
+			t.Errorf("defaultAccess() of %+v = %d, want AccessAdmin", spec, got)
 		}
 	}
 }

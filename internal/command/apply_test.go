@@ -60,7 +60,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 			t.Errorf("%s on an expired key: got status %v, want OK", name, r.status)
 		}
 		if e, ok := find(x.table, "k"); !ok || !bytes.Equal(e.Value, c.want.Value) || e.Version != c.want.Version || e.ExpireAt != c.want.ExpireAt {
-			t.Errorf("%s left the entry %+v, want %+v", name, e, c.want)
+			t.Errorf("after %s on an expired key, the entry is %+v, want %+v", name, e, c.want)
 		}
 	}
 	for name, op := range map[string][]byte{
@@ -72,7 +72,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 		x := newMachine(t)
 		mustApply(t, x.table, 1, 50, dead)
 		if r := mustApply(t, x.table, 2, 100, op)[0]; r.status != wire.NotFound || r.n != 0 {
-			t.Errorf("%s on an expired key = %+v, want NotFound and the count 0", name, r)
+			t.Errorf("%s on an expired key = %+v, want status NotFound and count 0", name, r)
 		}
 	}
 }
@@ -83,10 +83,10 @@ func TestApply_ExpiryIsJudgedByTheTimestamp(t *testing.T) {
 	x := newMachine(t)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("k"), []byte("1"), PutOp{ExpireAt: 100}))
 	if r := mustApply(t, x.table, 2, 99, AppendIncr(nil, []byte("k"), 1, 0))[0]; r.n != 2 || r.expireAt != 100 {
-		t.Errorf("a millisecond before: %+v", r)
+		t.Errorf("increment 1 ms before the expiry = %+v, want value 2 and expiry 100", r)
 	}
 	if r := mustApply(t, x.table, 3, 100, AppendIncr(nil, []byte("k"), 1, 0))[0]; r.n != 1 || r.expireAt != 0 {
-		t.Errorf("at its time: %+v", r)
+		t.Errorf("increment at the expiry time = %+v, want value 1 and no expiry", r)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestApply_ReturnsTheOldValueBeforeOverwritingIt(t *testing.T) {
 	want := []string{"", "first", "other", ""}
 	for i, r := range results {
 		if r.bytes != want[i] || (r.kind == ResultNil) != (want[i] == "") {
-			t.Errorf("op %d: %+v", i, r)
+			t.Errorf("result of op %d = %+v, want old value %q", i, r, want[i])
 		}
 	}
 }
@@ -137,7 +137,7 @@ func TestApply_OtherKindsAreLeftAlone(t *testing.T) {
 			t.Errorf("%s: got status %v, want %v", name, r.status, c.want)
 		}
 		if e, ok := find(x.table, "k"); c.left != (ok && e.Kind == otherKind && string(e.Value) == "5") {
-			t.Errorf("%s: left %+v", name, e)
+			t.Errorf("after %s, the entry is %+v, want value unchanged = %v", name, e, c.left)
 		}
 	}
 }
@@ -146,10 +146,10 @@ func TestFlush_EmptiesTheTableAndReturnsOK(t *testing.T) {
 	x := newMachine(t)
 	mustApply(t, x.table, 1, 0, AppendPut(nil, []byte("a"), nil, PutOp{}), AppendPut(nil, []byte("b"), nil, PutOp{}))
 	if r := mustApply(t, x.table, 2, 0, AppendFlush(nil, database.All)); len(r) != 1 || r[0].status != wire.OK {
-		t.Errorf("a flush returned %+v, want one result with the status OK", r)
+		t.Errorf("flush returned %+v, want one result with status OK", r)
 	}
 	if n := x.table.Len(); n != 0 {
-		t.Errorf("%d entries are left", n)
+		t.Errorf("after a flush, Len() = %d, want 0", n)
 	}
 }
 
@@ -190,7 +190,7 @@ func TestBatch_IsSeenWholeOrNotAtAll(t *testing.T) {
 		}
 		x.table.UnlockMask(mask)
 		if seen[0] != seen[1] || seen[1] != seen[2] {
-			t.Fatalf("seen %q", seen)
+			t.Fatalf("the three keys have the values %q, want them to be equal", seen)
 		}
 	}
 	wg.Wait()
@@ -220,7 +220,7 @@ func TestApplier_DoesNotAllocate(t *testing.T) {
 	}
 	apply()
 	if allocs := testing.AllocsPerRun(100, apply); allocs != 0 {
-		t.Fatalf("%v allocations", allocs)
+		t.Fatalf("Apply made %v allocations per run, want 0", allocs)
 	}
 }
 
@@ -243,7 +243,7 @@ func TestEncode_DoesNotAllocate(t *testing.T) {
 			}
 		}
 	}); allocs != 0 {
-		t.Fatalf("%v allocations", allocs)
+		t.Fatalf("Resolve and Encode made %v allocations per run, want 0", allocs)
 	}
 }
 
@@ -269,13 +269,14 @@ func FuzzApply(f *testing.F) {
 		err := applier.Apply(table, 2, entry, nil)
 		runtime.ReadMemStats(&m1)
 		if taken, ceiling := m1.TotalAlloc-m0.TotalAlloc, uint64(20<<10+4*len(entry)); taken > ceiling {
-			t.Fatalf("%d bytes made Apply allocate %d, ceiling %d", len(entry), taken, ceiling)
+			t.Fatalf("applying an entry of %d bytes allocated %d bytes, want at most %d", len(entry), taken, ceiling)
 		}
 		if (err == nil) != (theTable.Validate(entry) == nil) {
-			t.Fatalf("Apply: %v, Validate: %v", err, theTable.Validate(entry))
+			t.Fatalf("Apply returned %v and Validate returned %v, want both to succeed or both to fail",
+				err, theTable.Validate(entry))
 		}
 		if err != nil && Fingerprint(table, 0) != before {
-			t.Fatalf("%v, and yet the table has changed", err)
+			t.Fatalf("Apply failed with %v, but modified the table", err)
 		}
 	})
 }
@@ -335,13 +336,13 @@ func TestApply_EntryBornExpiredTakesNoMemory(t *testing.T) {
 			t.Errorf("%s: got status %v, want OK", name, r.status)
 		}
 		if n := x.table.Len(); n != 0 {
-			t.Errorf("%s: %d entries are held", name, n)
+			t.Errorf("after %s with a past expiry, Len() = %d, want 0", name, n)
 		}
 	}
 	mustApply(t, x.table, 1, 0, AppendPut(nil, key, []byte("v"), PutOp{}))
 	mustApply(t, x.table, 2, 50, AppendPut(nil, key, []byte("v"), PutOp{ExpireAt: 50}))
 	if n := x.table.Len(); n != 0 {
-		t.Errorf("%d entries are left of the one that was replaced", n)
+		t.Errorf("after overwriting a key with an already expired value, Len() = %d, want 0", n)
 	}
 }
 
@@ -378,6 +379,6 @@ func TestBatch_IsInvisibleUntilAllOfItIsDone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(l.taken) != 20 || slices.Contains(l.taken, false) {
-		t.Errorf("locks that were taken: got %v, want true 20 times", l.taken)
+		t.Errorf("stripe locked at each result = %v, want true for all 20 results", l.taken)
 	}
 }

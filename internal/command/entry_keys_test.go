@@ -64,9 +64,9 @@ func TestEachKey_NamesTheKeysOfAnEntryInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := fmt.Sprint(keys); got != "[a b]" {
-		t.Error(got)
+		t.Errorf("EachKey visited %s, want [a b]", got)
 	}
 	if err := theTable.EachKey(e[:len(e)-5], func([]byte) {}); err == nil {
-		t.Error("an entry that is cut off is taken")
+		t.Error("EachKey accepted a truncated entry, want an error")
 	}
 }

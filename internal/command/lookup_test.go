@@ -46,7 +46,7 @@ func TestLookup_OnlyCommandsAreFound(t *testing.T) {
 		}
 		got := theTable.Lookup(name)
 		if want := names[strings.ToLower(string(name))] && isASCII(name); want != (got != nil) {
-			t.Fatalf("Lookup(%q) = %v, want a command: %v", name, got, want)
+			t.Fatalf("Lookup(%q) = %v, want found = %v", name, got, want)
 		}
 	})
 }
@@ -58,14 +58,14 @@ func TestLookup_IDsAreDense(t *testing.T) {
 	for id := range theTable.MaxID() + 1 {
 		s := theTable.ByID(uint16(id))
 		if int(s.ID) != id {
-			t.Fatalf("%s has ID %d at %d", s.FullName(), s.ID, id)
+			t.Fatalf("ByID(%[3]d) returned %[1]s, whose ID is %[2]d", s.FullName(), s.ID, id)
 		}
 		if s.Parent == nil {
 			seen++
 		}
 	}
 	if seen != len(theTable.All()) {
-		t.Fatalf("%d commands by ID, %d in all", seen, len(theTable.All()))
+		t.Fatalf("ByID returned %d top-level commands, want %d, as returned by All", seen, len(theTable.All()))
 	}
 }
 
@@ -76,7 +76,7 @@ func TestLookup_DoesNotAllocate(t *testing.T) {
 			theTable.Lookup(name)
 		}
 	}); allocs != 0 {
-		t.Fatalf("%v allocations", allocs)
+		t.Fatalf("Lookup made %v allocations per run, want 0", allocs)
 	}
 }
 

@@ -17,7 +17,7 @@ func TestMissing_UnknownCommandOfRedisIsExplained(t *testing.T) {
 			args = append(args, []byte(word))
 		}
 		if got := unknownCommand(args); got.Text != want {
-			t.Errorf("%s: %q, want %q", request, got.Text, want)
+			t.Errorf("unknownCommand(%s) = %q, want %q", request, got.Text, want)
 		}
 	}
 }
@@ -25,7 +25,7 @@ func TestMissing_UnknownCommandOfRedisIsExplained(t *testing.T) {
 func TestMissing_NoCommandOfTheTableIsListedAsMissing(t *testing.T) {
 	for name := range strings.FieldsSeq(missing) {
 		if theTable.Find(name) != nil {
-			t.Errorf("%s is in the table", name)
+			t.Errorf("%s is listed as missing, but the command table contains it", name)
 		}
 	}
 }

@@ -284,7 +284,7 @@ func drawEntry(t *rapid.T, now int64, index uint64) []byte {
 func keepOutcomes(into *[]outcomeOf) Sink {
 	return SinkFunc(func(i int, r *Result) {
 		if i != len(*into) {
-			panic(fmt.Sprintf("result %d after %d", i, len(*into)))
+			panic(fmt.Sprintf("got result %d, want result %d next", i, len(*into)))
 		}
 		*into = append(*into, outcomeOf{r.Status, r.Kind, r.Int, string(r.Bytes), r.Version, r.ExpireAt})
 	})
@@ -327,7 +327,7 @@ func TestApply_MatchesTheModel(t *testing.T) {
 				want = append(want, m.apply(index, now, h.valueLimit, o))
 			}
 			if fmt.Sprint(got) != fmt.Sprint(want) {
-				t.Fatalf("entry %d %x:\n got %v\nwant %v", index, entry, got, want)
+				t.Fatalf("results of entry %d (%x):\n got %v\nwant %v", index, entry, got, want)
 			}
 			compareWithModel(t, table, m, now)
 		}
@@ -338,7 +338,7 @@ func TestApply_MatchesTheModel(t *testing.T) {
 			}
 		}
 		if a, b := Fingerprint(table, now), Fingerprint(replica, now); a != b {
-			t.Fatalf("the same log gave tables %x and %x", a, b)
+			t.Fatalf("replaying the same log produced the fingerprints %x and %x, want them to be equal", a, b)
 		}
 	})
 }
@@ -358,7 +358,7 @@ func compareWithModel(t *rapid.T, table *store.Table, m model, now int64) {
 		}
 		live++
 		if !found || got != want {
-			t.Fatalf("%q: %+v, want %+v", key, got, want)
+			t.Fatalf("key %q = %+v, want %+v", key, got, want)
 		}
 	}
 	img := table.NewView()
@@ -372,7 +372,7 @@ func compareWithModel(t *rapid.T, table *store.Table, m model, now int64) {
 		}
 	}
 	if inTable != live {
-		t.Fatalf("%d live entries, the model has %d", inTable, live)
+		t.Fatalf("the table contains %d unexpired keys, want %d, as in the model", inTable, live)
 	}
 }
 
@@ -404,7 +404,7 @@ func TestFingerprint_SeesEveryDifference(t *testing.T) {
 		}
 		sum := Fingerprint(x.table, ops.now)
 		if other, dup := seen[sum]; dup {
-			t.Errorf("%s looks like %s", name, other)
+			t.Errorf("cases %q and %q have the same fingerprint, want different ones", name, other)
 		}
 		seen[sum] = name
 	}

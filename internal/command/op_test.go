@@ -52,7 +52,7 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 		{"long key", AppendGet(nil, long), "07 00 c801 " + hex.EncodeToString(long)},
 	} {
 		if got, want := hex.EncodeToString(c.got), strings.ReplaceAll(c.want, " ", ""); got != want {
-			t.Errorf("%s: %s, want %s", c.name, got, want)
+			t.Errorf("encoding of %s = %s, want %s", c.name, got, want)
 		}
 	}
 }
@@ -76,10 +76,10 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		if Timestamp(entry) != timestamp || Count(entry) != count {
-			t.Fatalf("timestamp %d, count %d", Timestamp(entry), Count(entry))
+			t.Fatalf("timestamp, count = %d, %d, want %d, %d", Timestamp(entry), Count(entry), timestamp, count)
 		}
 		if got, ok := EntrySession(entry); ok != with || (ok && got != session) {
-			t.Fatalf("session %v, %v", got, ok)
+			t.Fatalf("EntrySession() = %v, %v, want %v, %v", got, ok, session, with)
 		}
 	})
 }
@@ -103,10 +103,10 @@ func TestEntry_CanBeGivenASession(t *testing.T) {
 			*e = AppendPut(AppendGet(*e, []byte("k")), []byte("k"), []byte("v"), PutOp{})
 		}
 		if got := SetSession(plain, session); !bytes.Equal(got, want) {
-			t.Fatalf("of an entry without one: %x, want %x", got, want)
+			t.Fatalf("SetSession on an entry without a session = %x, want %x", got, want)
 		}
 		if got := SetSession(with, session); !bytes.Equal(got, want) {
-			t.Fatalf("of an entry with another: %x, want %x", got, want)
+			t.Fatalf("SetSession on an entry with a different session = %x, want %x", got, want)
 		}
 		if err := theTable.Validate(want); err != nil {
 			t.Fatal(err)
@@ -117,11 +117,11 @@ func TestEntry_CanBeGivenASession(t *testing.T) {
 func TestEntry_SessionContainsItsCreationTime(t *testing.T) {
 	s := Session{ID: [16]byte{6: 1, 7: 2, 15: 9}}
 	if got := s.CreatedAt(); got != 0x0102 {
-		t.Errorf("created at %d", got)
+		t.Errorf("CreatedAt() = %#x, want 0x102", got)
 	}
 	s.ID[0] = 0xff
 	if got := s.CreatedAt(); got != math.MaxInt64 {
-		t.Errorf("beyond every time: %d", got)
+		t.Errorf("CreatedAt() with an out-of-range time = %d, want math.MaxInt64", got)
 	}
 }
 
@@ -130,19 +130,20 @@ func TestEntry_SessionContainsItsCreationTime(t *testing.T) {
 func TestValueLimit_IsRoundedDownALittle(t *testing.T) {
 	entry := Begin(nil)
 	if got := valueLimit(entry); got != MaxValueBytes {
-		t.Fatalf("without a limit: %d", got)
+		t.Fatalf("valueLimit of an entry without a limit = %d, want MaxValueBytes", got)
 	}
 	for limit, want := range map[int64]int64{-1: 1, 0: 1, 1: 1, 2047: 2047, 2048: 2048, 64 << 20: 64 << 20, MaxValueBytes: MaxValueBytes, 1 << 62: MaxValueBytes} {
 		SetValueLimit(entry, limit)
 		if got := valueLimit(entry); got != want {
-			t.Errorf("limit %d became %d", limit, got)
+			t.Errorf("after SetValueLimit(%d), valueLimit = %d, want %d", limit, got, want)
 		}
 	}
 	property.Check(t, func(t *rapid.T) {
 		limit := rapid.Int64Range(1, MaxValueBytes).Draw(t, "limit")
 		SetValueLimit(entry, limit)
 		if got := valueLimit(entry); got > limit || float64(got) < float64(limit)*0.999 {
-			t.Fatalf("limit %d became %d", limit, got)
+			t.Fatalf("after SetValueLimit(%d), valueLimit = %d, want the limit rounded down by at "+
+				"most one thousandth", limit, got)
 		}
 	})
 }
@@ -175,9 +176,10 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 		{"flag of another op", append(Begin(nil), opGet, 1, 0), "operation 7 has flags 0x1"},
 		{"second op", two(AppendClock(nil), []byte{77, 0}), "operation 2 of 2: operation 77 is unknown"},
 		{"trailing byte", append(append([]byte(nil), sound...), 0), "bytes follow"},
-		{"flush with company", two(AppendFlush(nil, database.All), AppendClock(nil)), "must be the only"},
-		{"split with company", two(AppendSplit(nil, Split{At: 7, Into: 12}), AppendClock(nil)), "must be the only"},
-		{"session cut", BeginSession(nil, Session{})[:47], "ends within its session"},
+		{"flush with another op", two(AppendFlush(nil, database.All), AppendClock(nil)), "must be the only"},
+		{"split with another op",
+			two(AppendSplit(nil, Split{At: 7, Into: 12}), AppendClock(nil)), "must be the only"},
+		{"truncated session", BeginSession(nil, Session{})[:47], "ends within its session"},
 		{"empty", nil, "shorter than its header"},
 		{"huge key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},
 		{"endless key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},
@@ -185,18 +187,18 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 		x := newMachine(t)
 		err := theTable.Apply(x.table, 42, c.entry, nil)
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "entry 42") {
-			t.Errorf("%s: Apply returned %v, want an error with %q and the index 42", c.name, err, c.want)
+			t.Errorf("%s: Apply returned %v, want an error that mentions %q and entry 42", c.name, err, c.want)
 		}
 		if theTable.Validate(c.entry) == nil {
-			t.Errorf("%s: Validate accepts what Apply refuses", c.name)
+			t.Errorf("%s: Validate accepted an entry that Apply rejects", c.name)
 		}
 		if x.table.Len() != 0 {
-			t.Errorf("%s: something was applied", c.name)
+			t.Errorf("%s: the rejected entry modified the table", c.name)
 		}
 	}
 	for n := range sound {
 		if theTable.Validate(sound[:n]) == nil {
-			t.Errorf("cut at %d of %d bytes: accepted", n, len(sound))
+			t.Errorf("Validate accepted an entry truncated to %d of %d bytes", n, len(sound))
 		}
 	}
 }

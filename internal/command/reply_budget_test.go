@@ -13,11 +13,12 @@ func TestReplyBudget_IsRoundedUpAndKeepsTheTimestamp(t *testing.T) {
 		got := ReplyBudgetOf(entry)
 		want := ReplyBudget{Small: got.Small, Large: NoReplyBudget, FewerSessions: size%2 == 0, NoMoreChanges: size%3 == 0}
 		if got != want || got.Small < size || got.Small > size+size/8 || Timestamp(entry) != timestamp {
-			t.Fatalf("%d bytes: %+v, timestamp %d", size, got, Timestamp(entry))
+			t.Fatalf("size %d: got budget %+v and timestamp %d, want the size rounded up and timestamp %d",
+				size, got, Timestamp(entry), int64(timestamp))
 		}
 	}
 	SetTimestamp(entry, timestamp)
 	if got := ReplyBudgetOf(entry); got != (ReplyBudget{}) {
-		t.Errorf("after SetStamp: %+v", got)
+		t.Errorf("after SetTimestamp, ReplyBudgetOf() = %+v, want the zero value", got)
 	}
 }

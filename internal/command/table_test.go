@@ -54,7 +54,7 @@ func TestNewTable_TakesNamesAndCategoriesFromATypeAlone(t *testing.T) {
 	}
 	names, known := table.NamesInCategory("thing")
 	if table.Lookup([]byte("T.Size")) == nil || !known || !slices.Equal(names, []string{"t.size"}) {
-		t.Errorf("the category has %q, known: %v", names, known)
+		t.Errorf("NamesInCategory(thing) = %q, %v, want [t.size], true, and Lookup to find T.Size", names, known)
 	}
 }
 
@@ -67,7 +67,7 @@ func TestNewTable_CommandTakesMissingFieldsFromItsModel(t *testing.T) {
 	model := typ.Commands[0]
 	s := typ.Commands[1]
 	if s.Name != "t.sizes" || s.Arity != -2 || s.ID == model.ID || s.Flags != FlagReadOnly || s.Do == nil {
-		t.Errorf("got %+v", s)
+		t.Errorf("t.sizes = %+v, want its own name, arity and ID, with Flags and Do inherited from t.size", s)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestNewTable_RefusesAnIncompleteType(t *testing.T) {
 		other.Kind = store.KindString
 		spoil(typ)
 		if _, err := NewTable([]*Type{other, typ}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want %q", err, want)
+			t.Errorf("NewTable returned %v, want an error containing %q", err, want)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestKeysOf_ScriptInAnEnvelopeDoesNotChangeThoseOfLaterScripts(t *testing.T)
 			t.Fatal(err)
 		}
 		if keys := spec.KeysOf(args); keys.Len() != 1 || string(keys.At(0)) != "key" {
-			t.Errorf("%s: %d keys, the first is %q", line, keys.Len(), keys.At(0))
+			t.Errorf(`KeysOf(%s) returned %d keys, starting with %q, want only "key"`, line, keys.Len(), keys.At(0))
 		}
 	}
 }

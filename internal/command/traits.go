@@ -110,11 +110,11 @@ func (s *Spec) checkTraits() error {
 	case len(s.Subs) > 0:
 		return nil
 	case s.Role == "":
-		return errors.New("a command without a function Do or Encode needs a Role")
+		return errors.New("a command without a Do or Encode function needs a Role")
 	case s.Scope == "" && !s.Keyed():
 		return errors.New("a command without keys needs a Scope")
 	case s.Flags&FlagNoMulti != 0 && s.Role != RoleRefused:
-		return errors.New("declare RoleRefused instead of FlagNoMulti")
+		return errors.New("declare RoleRejected instead of FlagNoMulti")
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ type KeyVersion struct {
 	Version uint64
 }
 
-var errNoCommit = errors.New("the entry does not consist of checks, replies, a time and writes")
+var errNoCommit = errors.New("the entry is not a commit: expected checks, replies, a time and writes")
 
 // SplitCommit splits an entry built by Commit into its parts, which alias the entry. It returns an
 // error for any other entry, and for an entry that this release cannot apply.

@@ -14,16 +14,16 @@ func TestUnconditional_OnlyAPlainPutHasAnOutcomeThatIsKnownBeforehand(t *testing
 		want  bool
 	}{
 		"put":             {AppendPut(Begin(nil), key, value, PutOp{}), true},
-		"put that ends":   {AppendPut(Begin(nil), key, value, PutOp{ExpireAt: 5}), true},
+		"put with expiry": {AppendPut(Begin(nil), key, value, PutOp{ExpireAt: 5}), true},
 		"put if absent":   {AppendPut(Begin(nil), key, value, PutOp{Flags: IfAbsent}), false},
 		"put if version":  {AppendPut(Begin(nil), key, value, PutOp{Flags: IfVersion, IfVersion: 3}), false},
-		"put, old wanted": {AppendPut(Begin(nil), key, value, PutOp{Flags: ReturnOld}), false},
+		"put, return old": {AppendPut(Begin(nil), key, value, PutOp{Flags: ReturnOld}), false},
 		"of a session":    {AppendPut(BeginSession(nil, Session{Seq: 1}), key, value, PutOp{}), false},
 		"delete":          {AppendDelete(Begin(nil), key, DeleteOp{}), false},
 		"increment":       {AppendIncr(Begin(nil), key, 1, 0), false},
 		"batch":           {two, false},
 		"nothing":         {Begin(nil), false},
-		"no entry":        {nil, false},
+		"nil entry":       {nil, false},
 	} {
 		if got := Unconditional(c.entry); got != c.want {
 			t.Errorf("Unconditional(%s) = %v, want %v", name, got, c.want)

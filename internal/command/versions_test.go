@@ -33,7 +33,8 @@ func TestOps_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
 			}
 		}
 		if !known || flags != formats[code].flags {
-			t.Errorf("op %d has the flags %#x, but only %#x have a version (the op has one: %v): add it to newerOps",
+			t.Errorf("op %d supports flags %#x, but only flags %#x have a cluster version (op itself has "+
+				"one: %v); add it to newerOps",
 				code, formats[code].flags, flags, known)
 		}
 	}
@@ -104,10 +105,10 @@ func TestCheckEntry_RefusesWhatAnOlderMemberCouldNotApply(t *testing.T) {
 	} {
 		err := table.CheckEntry(c.entry, gate)
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("the entry %q gets %v, want %q", c.entry, err, c.want)
+			t.Errorf("CheckEntry(%q) = %v, want %q", c.entry, err, c.want)
 		}
 		if err := table.CheckEntry(c.entry, nil); err != nil {
-			t.Errorf("at the newest version, the entry %q gets %v", c.entry, err)
+			t.Errorf("at the newest cluster version, CheckEntry(%q) = %v, want nil", c.entry, err)
 		}
 	}
 }
@@ -147,7 +148,7 @@ func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.
 			got = append(got, e.Name+" "+string(e.Key)+" "+string(e.Value))
 		}
 		if reply != c.reply || !slices.Equal(got, c.effects) || effects.ExtraOps != max(len(got)-1, 0) {
-			t.Errorf("the entry %q has the reply %q and the effects %q (%d extra), want %q and %q",
+			t.Errorf("applying %q: got reply %q and effects %q (%d extra ops), want %q and %q",
 				c.entry, reply, got, effects.ExtraOps, c.reply, c.effects)
 		}
 	}
@@ -156,16 +157,16 @@ func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.
 func TestSetVersion_SurvivesASessionAndATransaction(t *testing.T) {
 	entry := SetSession(callAt(2, "get k"), Session{Seq: 2, After: 1})
 	if s, _ := EntrySession(entry); VersionOf(entry) != 2 || s.After != 1 {
-		t.Errorf("the entry has version %d and the predecessor %d, want 2 and 1", VersionOf(entry), s.After)
+		t.Errorf("after SetSession, version = %d and predecessor = %d, want 2 and 1", VersionOf(entry), s.After)
 	}
 	commit := NewCommit(MaxValueBytes, clusterversion.V2)
 	commit.Execute(1, AppendClock(nil), 1)
 	PackSortedSets(commit.Entry(), clusterversion.V4)
 	parts, err := theTable.SplitCommit(commit.Entry())
 	if err != nil || VersionOf(parts.Writes()) != 2 {
-		t.Errorf("the writes of a transaction of version 2 are %q (%v)", parts.Writes(), err)
+		t.Errorf("SplitCommit returned writes %q and error %v, want an entry of version 2", parts.Writes(), err)
 	}
 	if h, _, err := decodeHeader(SetSession(parts.Writes(), Session{Seq: 1})); err != nil || !h.packLarger {
-		t.Errorf("the entry has lost the flag of PackSortedSets (%v)", err)
+		t.Errorf("SetSession did not preserve the flag set by PackSortedSets (decode error: %v)", err)
 	}
 }

@@ -19,14 +19,14 @@ var (
 	errNotDurable = wire.NewError(wire.Unsupported,
 		"an in-memory node cannot provide the requested durability")
 	errClusterDurability = wire.NewError(wire.Unsupported,
-		"in a cluster, a write cannot request more durability than the fsync setting provides")
+		"in a cluster, a write cannot request stronger durability than the fsync setting provides")
 	errSequence = wire.NewError(wire.InvalidArgument,
-		"the sequence numbers of a session start at 1 and must be above the acknowledged ones")
+		"a session's sequence numbers start at 1 and must be greater than the last acknowledged number")
 	errPredecessor = wire.NewError(wire.InvalidArgument,
 		"only a COMMAND with keys and a session can have a predecessor, which must be an earlier write")
 	errPredecessorMissing = wire.NewError(wire.Busy, command.PredecessorMissing)
 	errSessionAhead       = wire.NewError(wire.SessionExpired,
-		"the session's start time is in the future: use the time in the server's hello")
+		"the session's start time is in the future; use the time from the server's hello")
 )
 
 // resetPlan discards the previous request's plan and loads the current slot table. It is the first

@@ -150,7 +150,7 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 			// A client is counted as blocked slightly before it joins the key queues. Each client
 			// also waits for a key of its own, so that the test can tell when it has joined.
 			clients[i].Send(fmt.Sprintf("BLPOP a b own-%d 0", i))
-			suite.Eventually(t, fmt.Sprint("the place of client ", i), func() bool {
+			suite.Eventually(t, fmt.Sprint("the queue position of client ", i), func() bool {
 				keys, _ := h.Engine.AwaitedKeys(0)
 				return keys == i+3
 			})
@@ -203,7 +203,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	c.Ready()
 	p.Fail(partition.ErrUnknownOutcome, h.Engine.Partition([]byte("a")).Number)
 	if got := c.Ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
-		t.Errorf("the blocked client received %q, want UNKNOWN or ERR", got)
+		t.Errorf("the blocked client received %q, want an UNKNOWN or ERR error", got)
 	}
 	p.Node.PartitionSet().Writer.Submit(h.Engine.Partition([]byte("a")), h.Server.NowMs(),
 		command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
@@ -219,7 +219,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	h.Server.CheckLeaders()
 	resptest.Check(t, c.Ready(), "-UNBLOCKED ...")
 	if n := h.Server.BlockedClients.Load(); n != 0 {
-		t.Errorf("%d clients are still blocked", n)
+		t.Errorf("BlockedClients = %d, want 0", n)
 	}
 }
 
@@ -290,13 +290,13 @@ func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
 	first.Ready() // the first client has proposed its pop
 
 	got := second.Try("BLPOP a 0.01")
-	suite.Eventually(t, "a reply or an attempt of the second client", func() bool {
+	suite.Eventually(t, "a reply to the second client, or its pop", func() bool {
 		got += second.Ready()
 		_, writes := p.Waiting()
 		return got != "" || writes == 2
 	})
 	if got != "" {
-		t.Fatalf("%q, although the list has an element", got)
+		t.Fatalf("the second client received %q, want no reply while the list is not empty", got)
 	}
 	p.Fail(partition.ErrUnknownOutcome)
 	p.Commit(1)
@@ -320,7 +320,7 @@ func TestBLPop_OnAnEmptyListIsALinearizableRead(t *testing.T) {
 			return got != "" || (reads == wantReads && writes == wantWrites)
 		})
 	}
-	awaitWaiting("the read barrier of the timeout", 1, 1)
+	awaitWaiting("the read barrier for the timeout", 1, 1)
 	p.Commit(1)
 	p.Grant(0, nil)
 	awaitWaiting("the pop", 0, 1)
@@ -336,7 +336,7 @@ func TestBLMove_TimesOutAlthoughTheMemoryHasRunOutMeanwhile(t *testing.T) {
 	got := c.Try("BLMOVE a b LEFT RIGHT 0")
 	for i := 0; !strings.HasPrefix(other.Do(fmt.Sprintf("SET k%d %010000d", i, 0)), "-OOM"); i++ {
 		if i == 1000 {
-			t.Fatal("the memory does not run out")
+			t.Fatal("1000 large writes succeeded, want an OOM error")
 		}
 	}
 	other.Want(1, "CLIENT UNBLOCK", id, "TIMEOUT")

@@ -20,12 +20,12 @@ func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	c := h.Connect()
 	c.Try("SET a 1", "SET b 1", "GET a", "GET b", "SET a 2", "GET a")
 	if reads, writes := p.Waiting(); reads != 0 || writes != 2 {
-		t.Fatalf("%d reads and %d writes are under way, want the 2 writes", reads, writes)
+		t.Fatalf("%d reads and %d writes are in flight, want 0 reads and 2 writes", reads, writes)
 	}
 	p.Commit(2)
 	resptest.Check(t, c.Ready(), "+OK", "+OK")
 	if reads, writes := p.Waiting(); reads != 1 || writes != 0 {
-		t.Fatalf("%d reads and %d writes are under way, want the first read", reads, writes)
+		t.Fatalf("%d reads and %d writes are in flight, want 1 read and 0 writes", reads, writes)
 	}
 	p.Grant(0, nil)
 	c.Poll()
@@ -59,7 +59,7 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 			most = 0
 		}
 		if held := conn.CopiedBytes(); held < least || held > most {
-			t.Errorf("%s: %d bytes are held", name, held)
+			t.Errorf("%s: waiting reads hold %d bytes, want between %d and %d", name, held, least, most)
 		}
 		for conn.Session.Queue.Open > 0 || conn.Session.Paused {
 			for reads, _ := p.Waiting(); reads > 0; reads, _ = p.Waiting() {
@@ -68,7 +68,7 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 			conn.Poll()
 		}
 		if conn.CopiedBytes() != 0 {
-			t.Errorf("%s: %d bytes stay counted", name, conn.CopiedBytes())
+			t.Errorf("%s: after all reads completed, CopiedBytes() = %d, want 0", name, conn.CopiedBytes())
 		}
 	}
 }
@@ -94,11 +94,11 @@ func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) 
 	p.Transferring.Store(true)
 	c := h.Connect()
 	if got := c.Try("SET a 1"); got != "" {
-		t.Fatalf("%q before the next leader is known", got)
+		t.Fatalf("SET returned %q, want no reply until the next leader is known", got)
 	}
 	p.Fail(&partition.NotLeaderError{Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"})
 	if got, want := c.Ready(), fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("a"))); got != want {
-		t.Errorf("%q, want %q", got, want)
+		t.Errorf("after the transfer, SET returned %q, want %q", got, want)
 	}
 }
 
@@ -119,11 +119,11 @@ func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 		{"GETEX a EX 5", partition.ErrUnknownOutcome, "-ERR " + partition.ErrUnknownOutcome.Error() + "\r\n"},
 	} {
 		if got := c.Try(step.command); got != "" {
-			t.Errorf("%s: %q before it has failed", step.command, got)
+			t.Errorf("%s returned %q, want no reply while the proposal is pending", step.command, got)
 		}
 		p.Fail(step.fault)
 		if got := c.Ready(); got != step.want {
-			t.Errorf("%s: %q, want %q", step.command, got, step.want)
+			t.Errorf("%s returned %q, want %q", step.command, got, step.want)
 		}
 	}
 	c.Try("SET a 1", "SET a 2", "SET a 3")
@@ -165,10 +165,11 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 		if reply = n.One(n.Frames()); what == "elsewhere" {
 			if text != fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))) ||
 				reply.Status != wire.NotLeader {
-				t.Errorf("%s: the replies are %q and %+v, want MOVED and NOT_LEADER", what, text, reply)
+				t.Errorf("%s: got the replies %q and %+v, want MOVED and NOT_LEADER", what, text, reply)
 			}
 		} else if text != "-CLUSTERDOWN "+string(reply.Body)+"\r\n" || reply.Status != wire.Unavailable {
-			t.Errorf("%s: the replies are %q and %+v, want CLUSTERDOWN and UNAVAILABLE with one text", what, text,
+			t.Errorf("%s: got the replies %q and %+v, want CLUSTERDOWN and UNAVAILABLE with "+
+				"the same message", what, text,
 				reply)
 		}
 	}
@@ -194,15 +195,15 @@ func TestLease_ValueOfAReplacedReplicaIsNotShown(t *testing.T) {
 	got, want := c.Try("GET k",
 		"MGET k"), strings.Repeat(fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))), 2)
 	if got != want {
-		t.Errorf("without: %q", got)
+		t.Errorf("GET and MGET without the lease returned %q, want %q", got, want)
 	}
 	harness.WantReply(t, "without", n.RoundTrip(lease), wire.NotLeader, "")
 	lease.Op = wire.OpGetBatch
 	lease.Body = harness.KeysBody("k", "l")
-	harness.WantReply(t, "a batch without", n.RoundTrip(lease), wire.NotLeader, "")
+	harness.WantReply(t, "GETBATCH without the lease", n.RoundTrip(lease), wire.NotLeader, "")
 	lease.Op = wire.OpScan
 	lease.Body = wire.AppendScan(nil, 0, 10, "")
-	harness.WantReply(t, "a scan without", n.RoundTrip(lease), wire.NotLeader, "")
+	harness.WantReply(t, "SCAN without the lease", n.RoundTrip(lease), wire.NotLeader, "")
 }
 
 // At the session consistency level, a connection must observe everything that it has previously
@@ -224,16 +225,17 @@ func TestSession_RemembersWhatItHasSeen(t *testing.T) {
 	c.Try("VEGA CONSISTENCY session", "GET "+key)
 	if asked := p.TakeBarriers(); len(asked) != 1 ||
 		asked[0] != (harness.ReadBarrier{Partition: 3, Level: wire.SessionReads, Arg: part.State().Index}) {
-		t.Errorf("after writes before the level was chosen: %v, index %d", asked, part.State().Index)
+		t.Errorf("after writes made before selecting the level, the barriers are %v, want one for index %d",
+			asked, part.State().Index)
 	}
 	write(2)
 	c.Try("GET " + key)
 	if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Arg != part.State().Index || asked[0].Arg < 5 {
-		t.Errorf("after further writes: %v, index %d", asked, part.State().Index)
+		t.Errorf("after further writes, the barriers are %v, want one for index %d", asked, part.State().Index)
 	}
 	c.Try("GET " + h.KeyIn(4))
 	if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Arg != 0 {
-		t.Errorf("of a partition it has nothing of: %v", asked)
+		t.Errorf("for a partition that the connection has not used, the barriers are %v, want one for index 0", asked)
 	}
 }
 
@@ -265,35 +267,35 @@ func TestCluster_ScansAndCountsExtendToWhatTheNodeLeads(t *testing.T) {
 	check := func(what string, want int) {
 		t.Helper()
 		if got := c.Try("DBSIZE"); got != fmt.Sprintf(":%d\r\n", want) {
-			t.Errorf("%s: DBSIZE %q, want %d", what, got, want)
+			t.Errorf("%s: DBSIZE returned %q, want %d", what, got, want)
 		}
 		if got := strings.Count(c.Do("KEYS *"), "{"); got != want {
-			t.Errorf("%s: KEYS %d, want %d", what, got, want)
+			t.Errorf("%s: KEYS returned %d keys, want %d", what, got, want)
 		}
 		if got := scan(); got != want {
-			t.Errorf("%s: SCAN %d, want %d", what, got, want)
+			t.Errorf("%s: SCAN returned %d keys, want %d", what, got, want)
 		}
 	}
 	check("as a leader", 50)
 	c.Try("READONLY")
-	check("with replicas", 70)
+	check("after READONLY", 70)
 	c.Try("READWRITE")
-	check("without again", 50)
+	check("after READWRITE", 50)
 	// This node may be isolated, so it must not silently omit the partition's keys.
 	p.RemoveLeader(4)
 	for _, command := range []string{"DBSIZE", "KEYS *", "SCAN 0 COUNT 1000"} {
-		if got := c.Do(command); !strings.HasPrefix(got, "-CLUSTERDOWN The leaders of some partitions are unknown") {
+		if got := c.Do(command); !strings.HasPrefix(got, "-CLUSTERDOWN Some partitions have no known leader") {
 			t.Errorf("%s returned %q, want CLUSTERDOWN because of unknown leaders", command, got)
 		}
 	}
 	if got := c.Try("SCAN 0 COUNT 10"); !strings.HasPrefix(got, "*2\r\n") {
-		t.Errorf("a page of what has a leader: %q", got)
+		t.Errorf("SCAN of a partition with a known leader returned %q, want a page", got)
 	}
 	c.Try("READONLY")
-	check("with replicas, one of them without a leader", 70)
+	check("after READONLY, with one leader unknown", 70)
 	c.Try("READWRITE")
 	p.SetLeader("10.0.0.2:7000", 4)
-	check("found again", 40)
+	check("after the leader is known again", 40)
 	for partition, want := range map[int]int{0: 10, 1: 10, 3: 0} {
 		c.Want(want, "CLUSTER COUNTKEYSINSLOT", ring.Slot([]byte(h.KeyIn(partition))))
 	}

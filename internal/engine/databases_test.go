@@ -303,7 +303,7 @@ func TestSwapDB_DatabasesAreExchangedAtOneMoment(t *testing.T) {
 	allOne := slices.Repeat([]any{"one"}, n)
 	for !done.Load() {
 		if got := reader.Do("MGET", keys); !resptest.Match(got, allZero) && !resptest.Match(got, allOne) {
-			t.Fatalf("MGET returned %s, want the values of one database", resptest.Format(got))
+			t.Fatalf("MGET returned %s, want all values to come from the same database", resptest.Format(got))
 		}
 		if size := reader.Int("DBSIZE"); size != n && size != n+1 {
 			t.Fatalf("DBSIZE returned %d, want %d or %d", size, n, n+1)

@@ -36,7 +36,8 @@ func TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas(t *testing.T) {
 				req.Durability = wire.DurabilityAlways
 				reply := parseReply(t, c.Exchange(string(req.Append(nil))))
 				if reply.Status != wire.OK || reply.Durability != wire.DurabilityAlways {
-					t.Fatalf("%v: %v, durability %v", req.Op, reply.Status, reply.Durability)
+					t.Fatalf("%v returned status %v and durability %v, want OK and always",
+						req.Op, reply.Status, reply.Durability)
 				}
 			}
 			after := harness.New(t, harness.Options{Dir: "data", FS: disk.CrashClone(nil), Policy: policy}).Connect()
@@ -52,7 +53,7 @@ func TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas(t *testing.T) {
 		req := wire.Request{Op: wire.OpPut, ID: 7, Flags: wire.FlagDurability, Durability: wire.DurabilityAlways,
 			Body: wire.AppendPut(nil, 0, "k", "v", 0, 0)}
 		if reply := parseReply(t, c.Exchange(string(req.Append(nil)))); reply.Status != wire.Unsupported {
-			t.Errorf("a node without a disk promises durability: %v", reply.Status)
+			t.Errorf("a durable PUT on an in-memory node returned %v, want UNSUPPORTED", reply.Status)
 		}
 	})
 }
@@ -61,7 +62,7 @@ func parseReply(t *testing.T, out string) (reply wire.Response) {
 	t.Helper()
 	frame, n, err := wire.ParseFrame([]byte(out), 1<<20)
 	if err != nil || n == 0 {
-		t.Fatalf("no reply in %q: %v", out, err)
+		t.Fatalf("ParseFrame(%q) found no reply frame (error: %v)", out, err)
 	}
 	if err := reply.Decode(frame); err != nil {
 		t.Fatal(err)
@@ -81,7 +82,7 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	writer := h.Connect()
 	got := writer.BeforeSync(resptest.Inline("SET set new", "SET created new", "DEL deleted", "SET expired new PX 10"))
 	if got != "" {
-		t.Fatalf("a write was answered before it was durable: %q", got)
+		t.Fatalf("writes were acknowledged before the fsync: got %q, want no reply", got)
 	}
 	h.Clock.Advance(time.Second)
 	reads := map[string]any{ // expected replies after the fsync
@@ -103,25 +104,25 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	for read, reply := range reads {
 		c := h.Connect()
 		if got := c.BeforeSync(resptest.Inline(read)); got != "" {
-			t.Errorf("%s was answered before the fsync: %q", read, got)
+			t.Errorf("%s returned %q before the fsync, want no reply", read, got)
 		}
 		replies[c] = reply
 	}
 	var waiting []*harness.Conn
 	batch := harness.KeysBody("other", "deleted")
 	for what, req := range map[string]wire.Request{
-		"GET set":         {Op: wire.OpGet, Body: []byte("set")},
-		"GET deleted":     {Op: wire.OpGet, Body: []byte("deleted")},
-		"GET expired":     {Op: wire.OpGet, Body: []byte("expired")},
-		"GETBATCH":        {Op: wire.OpGetBatch, Body: batch},
-		"SCAN":            {Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 1000, "")},
-		"COUNT":           {Op: wire.OpCount},
-		"COMMAND":         harness.Command(0, 2, "GET", "created"),
-		"the log's index": {Op: wire.OpGet, Body: []byte(sibling(h, "set")), Flags: wire.FlagReceipt},
+		"GET set":                {Op: wire.OpGet, Body: []byte("set")},
+		"GET deleted":            {Op: wire.OpGet, Body: []byte("deleted")},
+		"GET expired":            {Op: wire.OpGet, Body: []byte("expired")},
+		"GETBATCH":               {Op: wire.OpGetBatch, Body: batch},
+		"SCAN":                   {Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 1000, "")},
+		"COUNT":                  {Op: wire.OpCount},
+		"COMMAND":                harness.Command(0, 2, "GET", "created"),
+		"GET with the log index": {Op: wire.OpGet, Body: []byte(sibling(h, "set")), Flags: wire.FlagReceipt},
 	} {
 		c := h.ConnectNative()
 		if got := c.BeforeSync(string(req.Append(nil))); got != "" {
-			t.Errorf("native %s was answered before the fsync: %q", what, got)
+			t.Errorf("native %s returned %q before the fsync, want no reply", what, got)
 		}
 		waiting = append(waiting, c)
 	}
@@ -136,15 +137,15 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	for range 2 {
 		frame, n, err := wire.ParseFrame([]byte(out), 1<<20)
 		if err != nil || n == 0 {
-			t.Fatalf("no reply of a read beside a write: %q, %v", out, err)
+			t.Fatalf("output before the fsync is %q (error: %v), want a reply to each read", out, err)
 		}
 		if _, id := wire.PeekReply(frame); id != 2 {
-			t.Errorf("the reply of request %d was sent before the fsync", id)
+			t.Errorf("request %d received a reply before the fsync, want only the reads (request 2) to", id)
 		}
 		out = out[n:]
 	}
 	if out != "" {
-		t.Errorf("%d bytes too many were sent before the fsync", len(out))
+		t.Errorf("%d extra bytes were sent before the fsync, want 0", len(out))
 	}
 
 	// The server's hello must be sent first, even if the client has pipelined requests behind its
@@ -159,7 +160,7 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	}
 	for i, c := range append(waiting, writer, native, hasty) {
 		if c.Exchange("") == "" {
-			t.Errorf("connection %d has no reply after the fsync", i)
+			t.Errorf("connection %d did not receive a reply after the fsync", i)
 		}
 	}
 }
@@ -185,7 +186,7 @@ func TestDurability_RepeatedScriptIsNotAnsweredBeforeItsFirstAttemptIsDurable(t 
 	req := first.Numbered(1, "EVAL", "return redis.call('INCR', KEYS[1])", "1", "k")
 	for i, c := range []*harness.Conn{first, second} {
 		if got := c.BeforeSync(string(req.Append(nil))); got != "" {
-			t.Errorf("attempt %d was answered before the fsync: %q", i+1, got)
+			t.Errorf("attempt %d returned %q before the fsync, want no reply", i+1, got)
 		}
 	}
 }

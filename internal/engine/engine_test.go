@@ -85,10 +85,10 @@ func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 			{"DBSIZE", "other", "other"},
 		} {
 			if got := single.choice(c.lines); got != c.single {
-				t.Errorf("%s on a single node: got %q, want %q", c.lines, got, c.single)
+				t.Errorf("strategy for %s on a single node = %q, want %q", c.lines, got, c.single)
 			}
 			if got := cluster.choice(c.lines); got != c.cluster {
-				t.Errorf("%s in a cluster: got %q, want %q", c.lines, got, c.cluster)
+				t.Errorf("strategy for %s in a cluster = %q, want %q", c.lines, got, c.cluster)
 			}
 		}
 	})
@@ -110,17 +110,17 @@ func TestAdmit_LetsARequestFollowOnlyThoseThatItCannotOvertake(t *testing.T) {
 			}
 			r := f.Request(pending)
 			if err := f.backend.Admit(r); err != nil || !f.backend.Execute(r, enginetest.NewReply()) {
-				t.Fatalf("the request is not pending; Admit has returned %v", err)
+				t.Fatalf("the request was not left pending (Admit returned %v)", err)
 			}
 			for line, want := range followers {
 				if got := f.choice(line); got != want {
-					t.Errorf("%s: got %q, want %q", line, got, want)
+					t.Errorf("strategy for %s = %q, want %q", line, got, want)
 				}
 			}
 			f.backend.Flush()
 			f.Next()
 			if got := f.choice("GET {a}"); got != "read" {
-				t.Errorf("GET after the reply: got %q, want a read", got)
+				t.Errorf(`strategy for GET after the reply = %q, want "read"`, got)
 			}
 		})
 	}
@@ -147,7 +147,7 @@ func TestStream_RefusesAWriteBeforeItsPredecessor(t *testing.T) {
 				f.do(r)
 			}
 			if got, _ := enginetest.Lookup(data, "k"); got != "12" {
-				t.Errorf("got the value %q, want 12", got)
+				t.Errorf(`value of k = %q, want "12"`, got)
 			}
 		})
 	}

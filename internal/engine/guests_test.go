@@ -62,7 +62,7 @@ func TestBLPop_DoesNotOvertakeAPopInTheLane(t *testing.T) {
 		l.other(2, "PERSIST", "{a}q") // makes later pops direct writes
 		late := l.Harness.ConnectNative()
 		if got := late.One(late.TryRequest(late.Numbered(1, "BLPOP", "{a}q", "0"))); got.Status != wire.Busy {
-			t.Errorf("the second BLPOP has the status %v, want BUSY", got.Status)
+			t.Errorf("the second BLPOP returned status %v, want BUSY", got.Status)
 		}
 		l.finish([]any{"{a}q", "1"})
 	})
@@ -78,7 +78,7 @@ func TestBLPop_BesideScriptsInACluster(t *testing.T) {
 			args := append([]any{"EVAL", "return redis.call('RPUSH', KEYS[1], unpack(ARGV))", 1, key}, elements...)
 			plain.Want(resptest.AnyInt, args...)
 		}
-		bubble.Step(t, "a retry may take the other strategy", func(t *testing.T) {
+		bubble.Step(t, "a retry may use a different strategy", func(t *testing.T) {
 			c := newNativeClient(h)
 			push("a", "b")
 			resptest.Check(t, c.do(1, "BLPOP", key, "0"), []any{key, "a"})
@@ -89,7 +89,7 @@ func TestBLPop_BesideScriptsInACluster(t *testing.T) {
 			resptest.Check(t, c.do(2, "BLPOP", key, "0"), []any{key, "b"})
 			plain.Want([]any{"c"}, "LPOP", key, 9)
 		})
-		bubble.Step(t, "clients are served in the order of their arrival", func(t *testing.T) {
+		bubble.Step(t, "clients are served in arrival order", func(t *testing.T) {
 			workers := []*resptest.Client{h.Dial(), h.Dial(), h.Dial()}
 			for i, w := range workers {
 				w.Send("BLPOP", key, 0)
@@ -147,7 +147,7 @@ func TestLane_RarelyRepeatsScriptsBesidePopsAcrossPartitions(t *testing.T) {
 		working.Wait()
 		producer.Want(calls, "LLEN", queue)
 		if runs := logged.Load() - before; runs > calls+calls/4 {
-			t.Errorf("%d calls ran the script %d times, want at most a quarter more", calls, runs)
+			t.Errorf("%d calls ran the script %d times, want at most 1.25 runs per call", calls, runs)
 		}
 	})
 }

@@ -32,7 +32,7 @@ func TestInfo_EachKeyOfAReadIsOneHitOrMiss(t *testing.T) {
 		c.Do(test.request)
 		want := fmt.Sprintf("keyspace_hits:%d\r\nkeyspace_misses:%d", test.hits, test.misses)
 		if got := counts.FindString(c.Do("INFO stats")); got != want {
-			t.Errorf("%s: %q, want %q", test.request, got, want)
+			t.Errorf("after %s, INFO reports %q, want %q", test.request, got, want)
 		}
 	}
 }
@@ -53,7 +53,8 @@ func TestInfo_CountsTheHitsAndMissesOfRedis(t *testing.T) {
 		} {
 			c.DoAll("CONFIG RESETSTAT", fmt.Sprintf(way, request))
 			if info := c.Do("INFO stats"); !strings.Contains(info, want) {
-				t.Errorf("%q as %q: %.45q", request, way, info[strings.Index(info, "keyspace_hits"):])
+				t.Errorf("after %q, run as %q, INFO reports %.45q, want %q",
+					request, way, info[strings.Index(info, "keyspace_hits"):], want)
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func TestExec_WritesNoEntryIfItOnlyReads(t *testing.T) {
 	c.Want("+OK", "WATCH a")
 	resptest.Check(t, exec(c), []any{})
 	if added := entriesOf(h) - before; added != 0 {
-		t.Errorf("reads have added %d entries to the log", added)
+		t.Errorf("read-only transactions added %d log entries, want 0", added)
 	}
 
 	// A read-only transaction still detects a change to a watched key, even though it does not
@@ -87,7 +87,7 @@ func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
 				continue
 			}
 			if got := resptest.Words(c.DoAll("LLEN {k}list", "EXISTS {k}result other {k}n")); got != "200 0" {
-				t.Fatalf("%.30s, %s has changed the data: %s", line, way, got)
+				t.Fatalf("%.30s (%s) modified the data: LLEN and EXISTS returned %s, want 200 0", line, way, got)
 			}
 		}
 	}
@@ -157,7 +157,8 @@ func TestExec_SharesTheLimitOnRepliesAmongPartitions(t *testing.T) {
 		request += "HGETEX " + key + " FIELDS 50" + strings.Repeat(" f", 50) + "\r\n"
 	}
 	if got := c.Exchange(request + "EXEC\r\n"); len(got) > limit || !strings.Contains(got, "exceed output-limit") {
-		t.Errorf("%d bytes: %.100q", len(got), got)
+		t.Errorf("EXEC returned %d bytes (%.100q), want an output-limit error within %d bytes",
+			len(got), got, limit)
 	}
 }
 
@@ -167,7 +168,7 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 	c := h.Connect()
 	c.SetLarge("k", size)
 	if got := c.Do("MGET" + strings.Repeat(" k", 5)); len(got) < 5*size {
-		t.Errorf("5 values: %.80q", got)
+		t.Errorf("MGET of 5 large values returned %.80q, want all of the values", got)
 	}
 	c.Pipelined(func(p *resptest.Pipeline) {
 		p.Want("-ERR the values exceed output-limit: request fewer keys at once", "MGET"+strings.Repeat(" k", 20_000))
@@ -181,10 +182,10 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 	}
 	wire.FinishBatch(body, 0, 11)
 	if r := n.RoundTrip(wire.Request{Op: wire.OpGetBatch, Body: body}); r.Status != wire.TooLarge {
-		t.Errorf("GETBATCH of more than a frame: %v", r.Status)
+		t.Errorf("GETBATCH with a reply larger than a frame returned %v, want TOO_LARGE", r.Status)
 	}
 	if r := n.RoundTrip(wire.Request{Op: wire.OpGet, Body: []byte("absent")}); r.Status != wire.NotFound {
-		t.Errorf("after it: %v", r.Status)
+		t.Errorf("GET after the oversized GETBATCH returned %v, want NOT_FOUND", r.Status)
 	}
 }
 
@@ -212,7 +213,7 @@ func TestBackpressure_RepliesOfWritesFitIntoAFrame(t *testing.T) {
 		got = strings.NewReplacer("-"+command.ErrReplyLimit.Error(), "refused", "\r\n", " ",
 			"-"+request.Aborted(command.ErrReplyLimit).Error(), "aborted").Replace(got)
 		if got != test.want {
-			t.Errorf("%s: %v %.200q, want %q", test.request, r.Status, got, test.want)
+			t.Errorf("%s returned %v %.200q, want %q", test.request, r.Status, got, test.want)
 		}
 	}
 }
@@ -229,20 +230,20 @@ func TestBackpressure_ScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
 	for _, flags := range []uint8{0, wire.ScanKeysOnly} {
 		seen := n.ScanAll(flags, "large-", 1000)
 		if len(seen) != keys {
-			t.Errorf("flags %d: %d of %d keys", flags, len(seen), keys)
+			t.Errorf("scan with flags %d returned %d keys, want %d", flags, len(seen), keys)
 		}
 	}
 	if n.LargestReply > 2<<20 {
-		t.Errorf("a page of %d bytes", n.LargestReply)
+		t.Errorf("the largest page is %d bytes, want at most the 2 MiB frame limit", n.LargestReply)
 	}
 	h.Server.Limits.MaxFrame = 200 << 10
 	scan := wire.Request{Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 10, "large-")}
 	if r := n.RoundTrip(scan); r.Status != wire.TooLarge {
-		t.Errorf("one entry larger than a frame: %v", r.Status)
+		t.Errorf("scan of an entry larger than a frame returned %v, want TOO_LARGE", r.Status)
 	}
 	scan.OpFlags = wire.ScanKeysOnly
 	if r := n.RoundTrip(scan); r.Status != wire.OK {
-		t.Errorf("its key alone: %v", r.Status)
+		t.Errorf("keys-only scan of the same entry returned %v, want OK", r.Status)
 	}
 }
 
@@ -252,7 +253,7 @@ func TestWatch_RefusesLongKeys(t *testing.T) {
 	for size, want := range map[int]wire.Status{maxWatchedKeyBytes: wire.OK, maxWatchedKeyBytes + 1: wire.TooLarge} {
 		body := wire.WatchBody{Key: []byte(strings.Repeat("k", size))}
 		if r := c.Call(wire.OpWatch, wire.WatchBegin, body.Append(nil)); r.Status != want {
-			t.Errorf("%d bytes: %v", size, r.Status)
+			t.Errorf("WATCH with a key of %d bytes returned %v, want %v", size, r.Status, want)
 		}
 	}
 }

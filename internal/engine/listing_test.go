@@ -37,12 +37,12 @@ func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 		for ; pages == 0 || cursor != "0"; pages++ {
 			reply := c.Do("SCAN " + cursor + " MATCH a*a COUNT 1000")
 			if strings.Contains(reply, "aaa") {
-				t.Fatal("a key matches that ends with a digit")
+				t.Fatal("SCAN MATCH a*a returned a key that ends with a digit, want no keys")
 			}
 			cursor = resptest.Strings(reply)[0]
 		}
 		if least := keys * length / (2 * request.ScanPageBytes); pages < least {
-			t.Errorf("%d partitions: %d pages for %d bytes of keys, want at least %d",
+			t.Errorf("%d partitions: SCAN used %d pages for %d bytes of keys, want at least %d",
 				partitions, pages, keys*length, least)
 		}
 	}
@@ -62,7 +62,7 @@ func TestScan_ListingsLeaveOutEntriesThatHaveMoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	if after.Of([]byte("stays")) == before.Len() {
-		t.Fatal("both keys move")
+		t.Fatal("invalid test setup: the split moves both keys, want it to move only one")
 	}
 	for command, want := range map[string]any{
 		"KEYS *":            []any{"stays"},
@@ -71,7 +71,7 @@ func TestScan_ListingsLeaveOutEntriesThatHaveMoved(t *testing.T) {
 	} {
 		h.Server.Slots.Store(before)
 		if got := c.Do(command); command != "RANDOMKEY" && strings.Count(got, "s\r\n") != 2 {
-			t.Errorf("%s before the split: %q", command, got)
+			t.Errorf("before the split, %s returned %q, want both keys", command, got)
 		}
 		h.Server.Slots.Store(after)
 		c.Want(want, command)
@@ -105,12 +105,13 @@ func TestScan_WithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
 				break
 			}
 			if exact, _ := strconv.ParseUint(next, 10, 64); exact >= 1e14 {
-				t.Fatalf("%d partitions: cursor %d has more digits than Lua keeps", partitions, exact)
+				t.Fatalf("%d partitions: cursor %d has more digits than a Lua number preserves", partitions, exact)
 			}
 			h.Preload(fmt.Sprintf("more-%d-%d", partitions, pages), 1)
 		}
 		if cursor != 0 || len(seen) != keys {
-			t.Errorf("%d partitions: %d of %d keys after %d pages, cursor %.0f", partitions, len(seen), keys,
+			t.Errorf("%d partitions: saw %d of %d keys after %d pages, with cursor %.0f; want all "+
+				"keys and cursor 0", partitions, len(seen), keys,
 				pages, cursor)
 		}
 	}
@@ -131,7 +132,7 @@ func TestKeys_DoesNotHoldUpOtherClients(t *testing.T) {
 	}
 	busy.SendAll("KEYS *", "PING")
 	if got := busy.Take(); got != "" {
-		t.Errorf("KEYS was answered on the session's own goroutine: %.40q", got)
+		t.Errorf("KEYS returned %.40q synchronously, want it to run on a separate goroutine", got)
 	}
 	other.Want("+PONG", "PING")
 	busy.WantNext(slices.Repeat([]any{"key-..."}, 5000), "+PONG")

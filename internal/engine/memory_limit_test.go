@@ -42,7 +42,7 @@ func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
 			c := h.Connect()
 			fillLarge(c, "RPUSH {a}0 %01000d", 600)
 			if reply := c.Exchange(request); !strings.Contains(reply, "OOM ") {
-				t.Errorf("20 copies of 600 KB fit in 4 MiB: %.200q", reply)
+				t.Errorf("20 copies of a 600 KB list with a 4 MiB limit returned %.200q, want an OOM error", reply)
 			}
 			c.Want("+OK", "RENAME {a}0 {b}0") // RENAME does not need additional memory
 			c.Want("+OK", "SAVE")
@@ -50,7 +50,8 @@ func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
 			before := h.Node.PartitionSet().Limiter.Usage.Data()
 			after := harness.New(t, options).Node.PartitionSet().Limiter.Usage.Data()
 			if after > before+before/8 || after > limit+limit/4 {
-				t.Errorf("%d bytes before a restart, %d after it", before, after)
+				t.Errorf("the data uses %d bytes before a restart and %d after it, want about the same, "+
+					"and near or below the limit", before, after)
 			}
 		})
 	}
@@ -123,9 +124,9 @@ func TestMemoryLimit_WritesPastItAreRefusedAndReadsGoOn(t *testing.T) {
 		}
 	}
 	if !refused {
-		t.Fatal("10 MB went into 1 MiB")
+		t.Fatal("wrote 10 MB with a 1 MiB memory limit, want an OOM error")
 	}
 	if got := c.DoAll("GET kaa", "DEL kaa"); !strings.HasPrefix(got, "$") || strings.HasPrefix(got, "$-1") {
-		t.Errorf("reads and deletes stop at the limit: %.40q", got)
+		t.Errorf("GET and DEL at the memory limit returned %.40q, want them to succeed", got)
 	}
 }

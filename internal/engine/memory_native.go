@@ -69,7 +69,8 @@ func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user
 	slots := e.Slots.Load()
 	first, last := slots.Range(p.Number)
 	if first != body.Slot {
-		return wire.Errorf(wire.Unavailable, "this node knows no partition that starts at slot %d", body.Slot)
+		return wire.Errorf(wire.Unavailable, "this node does not know of a partition that "+
+			"starts at slot %d", body.Slot)
 	}
 	// Each table has its own hash function, and therefore its own key order. The client's cursor is
 	// valid only for the table that issued it, so the scan restarts if the table has changed.

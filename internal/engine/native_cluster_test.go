@@ -30,7 +30,7 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 	} {
 		req.Flags = wire.FlagReceipt | wire.FlagTiming
 		if got := c.TryRequest(req); len(got) != 0 {
-			t.Fatalf("%s: answered without leave: %+v", name, got)
+			t.Fatalf("%s returned %+v before its read barrier completed, want no reply", name, got)
 		}
 		p.Grant(0, nil)
 		c.Poll()
@@ -43,7 +43,7 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 		p.Grant(0, &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"})
 		c.Poll()
 		if r := c.One(c.Frames()); r.Status != wire.NotLeader || string(r.Leader) != "10.0.0.2:7000" {
-			t.Errorf("%s, refused: %+v", name, r)
+			t.Errorf("%s with a failed barrier returned %+v, want NOT_LEADER with the leader's address", name, r)
 		}
 		req.Flags = wire.FlagDeadline
 		req.DeadlineMs = 1
@@ -52,11 +52,12 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 		p.Grant(0, nil)
 		c.Poll()
 		if r := c.One(c.Frames()); r.Status != wire.Timeout {
-			t.Errorf("%s, too late: %+v", name, r)
+			t.Errorf("%s after its deadline returned %+v, want TIMEOUT", name, r)
 		}
 	}
 	if !c.Session.Idle() || c.CopiedBytes() != 0 || h.Server.InFlight.Load() != 0 {
-		t.Errorf("idle %v, %d bytes held, %d in flight", c.Session.Idle(), c.CopiedBytes(), h.Server.InFlight.Load())
+		t.Errorf("after all reads: idle = %v, %d bytes held, %d requests in flight; want true, 0, 0",
+			c.Session.Idle(), c.CopiedBytes(), h.Server.InFlight.Load())
 	}
 }
 
@@ -74,16 +75,16 @@ func TestNative_BatchOfReadsAsksOncePerPartition(t *testing.T) {
 	p.SetLeader("10.0.0.2:7000", 1)
 	p.RemoveLeader(2)
 	if got := c.TryRequest(wire.Request{Op: wire.OpGetBatch, Body: harness.KeysBody(keys...)}); len(got) != 0 {
-		t.Fatalf("GET_BATCH returned %+v, want no reply yet", got)
+		t.Fatalf("GETBATCH returned %+v, want no reply yet", got)
 	}
 	if reads, _ := p.Waiting(); reads != 3 || len(p.TakeBarriers()) != 5 {
-		t.Fatalf("%d reads wait", reads)
+		t.Fatalf("%d reads are waiting, want 3, after 5 barrier requests", reads)
 	}
 	p.Grant(2, &partition.NotLeaderError{Partition: 4, Addr: "10.0.0.3:7000"})
 	p.Grant(1, nil)
 	c.Poll()
 	if got := c.Frames(); len(got) != 0 {
-		t.Fatalf("answered before all have leave: %+v", got)
+		t.Fatalf("GETBATCH returned %+v before all barriers completed, want no reply", got)
 	}
 	p.Grant(0, nil)
 	c.Poll()
@@ -91,15 +92,15 @@ func TestNative_BatchOfReadsAsksOncePerPartition(t *testing.T) {
 	for i, want := range []wire.Status{wire.OK, wire.NotFound, wire.NotLeader, wire.NotLeader, wire.Unavailable,
 		wire.Unavailable, wire.OK, wire.NotFound, wire.NotLeader, wire.NotLeader} {
 		if items[i].Status != want {
-			t.Errorf("item %d: %v, want %v", i, items[i].Status, want)
+			t.Errorf("status of item %d = %v, want %v", i, items[i].Status, want)
 		}
 	}
 	r := c.One(c.TryRequest(wire.Request{Op: wire.OpGetBatch, Body: harness.KeysBody(keys[2], keys[3])}))
 	if r.Status != wire.NotLeader || string(r.Leader) != "10.0.0.2:7000" {
-		t.Errorf("all of it elsewhere: %+v", r)
+		t.Errorf("GETBATCH with all keys on another node returned %+v, want NOT_LEADER with the leader's address", r)
 	}
 	if r := c.One(c.TryRequest(wire.Request{Op: wire.OpGetBatch, Body: harness.KeysBody()})); r.Status != wire.OK {
-		t.Errorf("no keys: %+v", r)
+		t.Errorf("GETBATCH without keys returned %+v, want OK", r)
 	}
 }
 
@@ -122,7 +123,7 @@ func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 			p.Fail(fault)
 			c.Poll()
 			if r := c.One(c.Frames()); r.Status != want {
-				t.Errorf("%v: %+v, want %v", req.Op, r, want)
+				t.Errorf("%v returned %+v, want status %v", req.Op, r, want)
 			}
 		}
 		c.TryRequest(wire.Request{Op: wire.OpWriteBatch,
@@ -132,7 +133,8 @@ func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 		c.Poll()
 		items := harness.ItemResults(t, c.One(c.Frames()))
 		if items[0].Status != want || items[1].Status != wire.OK || items[2].Status != want {
-			t.Errorf("a batch: %+v, want %v for the first and the last", items, want)
+			t.Errorf("WRITEBATCH returned the items %+v, want %v for the first and last, and "+
+				"OK for the second", items, want)
 		}
 	}
 	p.SetLeader("10.0.0.2:7000", 1)
@@ -141,11 +143,12 @@ func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	c.Poll()
 	if items := harness.ItemResults(t, c.One(c.Frames())); items[0].Status != wire.OK ||
 		items[1].Status != wire.NotLeader {
-		t.Errorf("half of it elsewhere: %+v", items)
+		t.Errorf("WRITEBATCH with one key on another node returned the items %+v, want OK and NOT_LEADER", items)
 	}
 	r := c.One(c.TryRequest(wire.Request{Op: wire.OpWriteBatch, Body: harness.WriteBatchBody(put(other))}))
 	if r.Status != wire.NotLeader || string(r.Leader) != "10.0.0.2:7000" {
-		t.Errorf("all of it elsewhere: %+v", r)
+		t.Errorf("WRITEBATCH with all keys on another node returned %+v, want NOT_LEADER with the "+
+			"leader's address", r)
 	}
 }
 
@@ -169,14 +172,14 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 		r := c.Call(wire.OpScan, wire.ScanKeysOnly, wire.AppendScan(nil, cursor, 20, ""))
 		if at == 4 {
 			if r.Status != wire.NotLeader {
-				t.Errorf("of a partition led elsewhere: %v", r.Status)
+				t.Errorf("SCAN of a partition led by another node returned %v, want NOT_LEADER", r.Status)
 			}
 			cursor = 5 << request.CursorBits
 			continue
 		}
 		var page wire.ScanPage
 		if err := page.Decode(wire.ScanKeysOnly, r.Body); err != nil || r.Status != wire.OK {
-			t.Fatalf("page at %d: %v, %v", cursor, err, r.Status)
+			t.Fatalf("SCAN at cursor %d: got error %v and status %v, want a page", cursor, err, r.Status)
 		}
 		var e wire.ScanEntry
 		for {
@@ -188,7 +191,7 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 				break
 			}
 			if got := h.Engine.Partition(e.Key).Number; got != at {
-				t.Fatalf("a page of partition %d has a key of %d", at, got)
+				t.Fatalf("a page of partition %d contains a key from partition %d", at, got)
 			}
 			keys++
 		}
@@ -196,14 +199,15 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 			break
 		}
 		if next := request.CursorPartition(cursor); next != at && cursor != uint64(at+1)<<request.CursorBits {
-			t.Fatalf("from partition %d to cursor %x", at, cursor)
+			t.Fatalf("a page of partition %d returned cursor %x, want the same partition or the "+
+				"start of the next", at, cursor)
 		}
 	}
 	// Partitions 1, 2, 5 and 7 contribute keys. Partition 4 is led by another node.
 	if len(pages) != 8 || keys != 50+100+0+100+0+50 {
-		t.Errorf("%d partitions, %d keys", len(pages), keys)
+		t.Errorf("scanned %d partitions and %d keys, want 8 and 300", len(pages), keys)
 	}
-	harness.WantReply(t, "a cursor from elsewhere",
+	harness.WantReply(t, "a cursor for a nonexistent partition",
 		c.Call(wire.OpScan, 0, wire.AppendScan(nil, 77<<request.CursorBits, 20, "")), wire.InvalidArgument, "")
 	harness.WantReply(t, "COUNT", c.Call(wire.OpCount, 0, nil), wire.OK, string(wire.AppendInt(nil, int64(keys))))
 }
@@ -233,7 +237,7 @@ func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 	second := ask(put)
 	if first.Term != 1 || first.Acks != wire.AcksQuorum || first.Index == 0 || second.Index <= first.Index ||
 		second.Index < second.Version {
-		t.Errorf("writes: %+v, %+v", first, second)
+		t.Errorf("two PUTs returned %+v and %+v, want term 1, quorum acks and increasing indexes", first, second)
 	}
 	for level, want := range map[wire.Consistency]wire.Consistency{wire.ConsistencyDefault: wire.Lease,
 		wire.Linearizable: wire.Linearizable,
@@ -243,31 +247,32 @@ func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 			Consistency: level, ConsistencyArg: second.Index}
 		if r := ask(get); r.Consistency != want || r.Term != 1 || r.Index != second.Index ||
 			string(r.Body) != "v" || r.Version != second.Version {
-			t.Errorf("a read at level %v: %+v", level, r)
+			t.Errorf("GET at level %v returned %+v, want level %v and the index and version of the last PUT",
+				level, r, want)
 		}
 		if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Level != want ||
 			(level == wire.SessionReads && asked[0].Arg != second.Index) {
-			t.Errorf("a read at level %v asked for %v", level, asked)
+			t.Errorf("GET at level %v requested the barriers %v, want one at level %v", level, asked, want)
 		}
 	}
 	session := wire.Request{Op: wire.OpGet, Body: []byte(key), Flags: wire.FlagConsistency,
 		Consistency: wire.SessionReads}
 	if r := ask(session); r.Index != second.Index || r.Flags&wire.ReplyReceipt != 0 {
-		t.Errorf("level session without a receipt: %+v", r)
+		t.Errorf("GET at the session level returned %+v, want the index of the last PUT but no receipt", r)
 	}
 	absent := wire.Request{Op: wire.OpGet, Body: []byte("{" + key + "}absent"), Flags: wire.FlagReceipt}
 	if r := ask(absent); r.Status != wire.NotFound || r.Index != second.Index {
-		t.Errorf("of an absent key: %+v", r)
+		t.Errorf("GET of a missing key returned %+v, want NOT_FOUND with the index of the last PUT", r)
 	}
 	both := wire.Request{Op: wire.OpGetBatch, Body: harness.KeysBody(key, h.KeyIn(1)),
 		Flags: wire.FlagReceipt | wire.FlagConsistency, Consistency: wire.Local}
 	if r := ask(both); r.Consistency != wire.Local || r.Index != 0 || r.Term != 0 {
-		t.Errorf("of two partitions: %+v", r)
+		t.Errorf("GETBATCH across two partitions returned %+v, want level local without an index or term", r)
 	}
 	incr := harness.Command(0, 3, "INCRBY", "{"+key+"}n", "5")
 	incr.Flags = wire.FlagReceipt
 	if r := ask(incr); r.Index != second.Index+1 || r.Version != r.Index || string(r.Body) != ":5\r\n" {
-		t.Errorf("COMMAND: %+v", r)
+		t.Errorf("INCRBY returned %+v, want 5, with the next log index as its index and version", r)
 	}
 }
 
@@ -311,17 +316,17 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 		for _, entry := range p.Entries {
 			if got, ok := command.EntrySession(entry); !ok ||
 				got != (command.Session{ID: id, Seq: seq, Acked: seq - 1}) {
-				t.Errorf("the log entry of %v has the session %+v, %v, want ID %v and sequence %d", req.Op, got,
+				t.Errorf("the session in the log entry of %v is %+v, %v, want ID %v and sequence %d", req.Op, got,
 					ok, id, seq)
 			}
 		}
 		if want := map[wire.Op]int{wire.OpWriteBatch: 2}[req.Op]; len(p.Entries) != max(want, 1) {
-			t.Errorf("%v: %d entries", req.Op, len(p.Entries))
+			t.Errorf("%v wrote %d log entries, want %d", req.Op, len(p.Entries), max(want, 1))
 		}
 	}
 	plain := wire.Request{Op: wire.OpPut, Body: put.Body}
 	for what, req := range map[string]wire.Request{"sequence 0": with(plain, 0, 0),
-		"acknowledged already": with(plain, 5, 5)} {
+		"already acknowledged": with(plain, 5, 5)} {
 		if r := c.One(c.TryRequest(req)); r.Status != wire.InvalidArgument {
 			t.Errorf("%s returned %+v, want INVALID_ARGUMENT", what, r)
 		}
@@ -329,7 +334,7 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 	id[0] = 0xff
 	// SESSION_EXPIRED makes the client continue with a new session.
 	if r := c.One(c.TryRequest(with(plain, 1, 0))); r.Status != wire.SessionExpired {
-		t.Errorf("from the far future: %+v", r)
+		t.Errorf("a session with a start time in the far future returned %+v, want SESSION_EXPIRED", r)
 	}
 }
 

@@ -15,23 +15,24 @@ func TestNative_PutsHonourTheirConditions(t *testing.T) {
 			return c.Call(wire.OpPut, flags, wire.AppendPut(nil, flags, "k", value, expiry, version))
 		}
 		get := func() wire.Response { return c.Call(wire.OpGet, 0, []byte("k")) }
-		harness.WantReply(t, "if present, absent", put(wire.WriteIfPresent, "x", 0, 0), wire.NotFound, "")
-		harness.WantReply(t, "if version 0, absent", put(wire.WriteIfVersion, "one", 0, 0), wire.OK, "")
-		harness.WantReply(t, "if absent, present", put(wire.WriteIfAbsent, "x", 0, 0), wire.AlreadyExists, "")
+		harness.WantReply(t, "if present, key missing", put(wire.WriteIfPresent, "x", 0, 0), wire.NotFound, "")
+		harness.WantReply(t, "if version 0, key missing", put(wire.WriteIfVersion, "one", 0, 0), wire.OK, "")
+		harness.WantReply(t, "if absent, key exists", put(wire.WriteIfAbsent, "x", 0, 0), wire.AlreadyExists, "")
 		version := get().Version
 		wrong := put(wire.WriteIfVersion, "x", 0, version+1)
-		harness.WantReply(t, "if another version", wrong, wire.VersionMismatch, "")
+		harness.WantReply(t, "if version, wrong version", wrong, wire.VersionMismatch, "")
 		if wrong.Version != version {
-			t.Errorf("the mismatch names version %d, it is %d", wrong.Version, version)
+			t.Errorf("the VERSION_MISMATCH reply has version %d, want the current version %d", wrong.Version, version)
 		}
 		right := put(wire.WriteIfVersion, "two", 0, version)
-		harness.WantReply(t, "if its version", right, wire.OK, "")
+		harness.WantReply(t, "if version, correct version", right, wire.OK, "")
 		if now := get(); string(now.Body) != "two" || now.Version != right.Version || right.Version <= version {
-			t.Errorf("after it: %q, version %d; the write said %d, before it was %d", now.Body, now.Version,
+			t.Errorf(`GET after the PUT = %q with version %d, want "two" with version %d, which must exceed %d`,
+				now.Body, now.Version,
 				right.Version, version)
 		}
 		harness.WantReply(t, "return old", put(wire.WriteReturnOld, "three", 0, 0), wire.OK, "\x01two")
-		harness.WantReply(t, "a condition that fails returns the value",
+		harness.WantReply(t, "a failed condition returns the old value",
 			put(wire.WriteIfAbsent|wire.WriteReturnOld, "x", 0, 0), wire.AlreadyExists, "\x01three")
 		harness.WantReply(t, "conflicting conditions", put(wire.WriteIfAbsent|wire.WriteIfPresent, "x", 0, 0),
 			wire.InvalidArgument, "")
@@ -43,7 +44,7 @@ func TestNative_PutsHonourTheirConditions(t *testing.T) {
 		harness.WantReply(t, "after 11 s", get(), wire.NotFound, "")
 		past := uint64(c.Harness.Clock.Now().UnixMilli() - 1)
 		put(0, "six", 0, 0)
-		harness.WantReply(t, "an instant in the past", put(wire.WriteExpireAt, "x", past, 0), wire.OK, "")
+		harness.WantReply(t, "expiry in the past", put(wire.WriteExpireAt, "x", past, 0), wire.OK, "")
 		harness.WantReply(t, "deletes", get(), wire.NotFound, "")
 	})
 }
@@ -58,41 +59,43 @@ func TestNative_GetTellsMeta(t *testing.T) {
 			value, err := m.Decode(r.Body)
 			if err != nil || string(value) != rest || m.RemainingMs != 5000 || m.ValueLen != 5 ||
 				m.ExpireAt != uint64(c.Harness.Clock.Now().UnixMilli()+5000) {
-				t.Errorf("flags %d: %+v, %q, %v", flags, m, value, err)
+				t.Errorf("GET with flags %d returned metadata %+v, value %q and error %v, want length 5 "+
+					"and a TTL of 5000 ms", flags, m, value, err)
 			}
 		}
 		var m wire.EntryMeta
 		if _, err := m.Decode(c.Call(wire.OpGet, wire.GetMeta, []byte("for-ever")).Body); err != nil ||
 			m.RemainingMs != -1 || m.ExpireAt != 0 || m.ValueLen != 0 {
-			t.Errorf("without expiry: %+v, %v", m, err)
+			t.Errorf("GET of a key without expiry returned metadata %+v and error %v, want length 0 "+
+				"and RemainingMs -1", m, err)
 		}
 		harness.WantReply(t, "absent", c.Call(wire.OpGet, wire.GetMeta, []byte("nothing")), wire.NotFound, "")
-		harness.WantReply(t, "an empty key", c.Put("", "empty"), wire.OK, "")
-		harness.WantReply(t, "an empty key", c.Call(wire.OpGet, 0, nil), wire.OK, "empty")
+		harness.WantReply(t, "PUT empty key", c.Put("", "empty"), wire.OK, "")
+		harness.WantReply(t, "GET empty key", c.Call(wire.OpGet, 0, nil), wire.OK, "empty")
 	})
 }
 
 func TestNative_DeletesIncrementsExpiresAndPersists(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		version := c.Put("d", "v").Version
-		harness.WantReply(t, "delete another version",
+		harness.WantReply(t, "delete with the wrong version",
 			c.Call(wire.OpDelete, wire.WriteIfVersion, wire.AppendDelete(nil, wire.WriteIfVersion, "d", version+7)),
 			wire.VersionMismatch, "")
-		harness.WantReply(t, "delete its version, return old",
+		harness.WantReply(t, "delete with the correct version, return old",
 			c.Call(wire.OpDelete, wire.WriteIfVersion|wire.WriteReturnOld,
 				wire.AppendDelete(nil, wire.WriteIfVersion|wire.WriteReturnOld, "d", version)), wire.OK, "\x01v")
-		harness.WantReply(t, "delete what is gone", c.Call(wire.OpDelete, 0, wire.AppendDelete(nil, 0, "d", 0)),
+		harness.WantReply(t, "delete a missing key", c.Call(wire.OpDelete, 0, wire.AppendDelete(nil, 0, "d", 0)),
 			wire.NotFound, "")
 
 		incr := func(delta int64, flags uint8, expiry uint64) wire.Response {
 			return c.Call(wire.OpIncrement, flags, wire.AppendIncrement(nil, flags, "n", delta, expiry))
 		}
-		harness.WantReply(t, "creates with expiry", incr(5, wire.WriteTTL, 3000), wire.OK,
+		harness.WantReply(t, "create with expiry", incr(5, wire.WriteTTL, 3000), wire.OK,
 			string(wire.AppendInt(nil, 5)))
-		harness.WantReply(t, "keeps the expiry", incr(-7, wire.WriteTTL, 90_000), wire.OK,
+		harness.WantReply(t, "keep the expiry", incr(-7, wire.WriteTTL, 90_000), wire.OK,
 			string(wire.AppendInt(nil, -2)))
 		c.Harness.Clock.Advance(4 * time.Second)
-		harness.WantReply(t, "starts over", incr(1, 0, 0), wire.OK, string(wire.AppendInt(nil, 1)))
+		harness.WantReply(t, "restart after expiry", incr(1, 0, 0), wire.OK, string(wire.AppendInt(nil, 1)))
 		harness.WantReply(t, "overflow", incr(1<<63-1, 0, 0), wire.Overflow, "")
 		c.Put("word", "w")
 		harness.WantReply(t, "not a number",
@@ -112,15 +115,15 @@ func TestNative_DeletesIncrementsExpiresAndPersists(t *testing.T) {
 			{wire.ExpireIfEarlier, 9600, wire.ConditionFailed}, {wire.ExpireIfSome, 8000, wire.OK},
 		} {
 			if got := expire(step.flags, step.ms); got != step.want {
-				t.Errorf("EXPIRE %d: %v, want %v", i, got, step.want)
+				t.Errorf("EXPIRE step %d returned %v, want %v", i, got, step.want)
 			}
 		}
 		harness.WantReply(t, "persist", c.Call(wire.OpPersist, 0, []byte("word")), wire.OK, "")
 		harness.WantReply(t, "persist again", c.Call(wire.OpPersist, 0, []byte("word")), wire.ConditionFailed, "")
-		harness.WantReply(t, "persist nothing", c.Call(wire.OpPersist, 0, []byte("gone")), wire.NotFound, "")
-		harness.WantReply(t, "expire nothing",
+		harness.WantReply(t, "persist a missing key", c.Call(wire.OpPersist, 0, []byte("gone")), wire.NotFound, "")
+		harness.WantReply(t, "expire a missing key",
 			c.Call(wire.OpExpire, wire.WriteTTL, wire.AppendExpire(nil, "gone", 5)), wire.NotFound, "")
-		harness.WantReply(t, "expire without saying what the time is",
+		harness.WantReply(t, "expire without a TTL or deadline flag",
 			c.Call(wire.OpExpire, 0, wire.AppendExpire(nil, "word", 5)), wire.InvalidArgument, "")
 	})
 }
@@ -153,11 +156,11 @@ func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
 			harness.WriteItem{Op: wire.OpIncrement, Body: wire.AppendIncrement(nil, 0, "key-0", 1, 0)})
 		got := harness.ItemResults(t, c.Call(wire.OpWriteBatch, 0, harness.WriteBatchBody(items...)))
 		if len(got) != len(items) {
-			t.Fatalf("%d results for %d items", len(got), len(items))
+			t.Fatalf("WRITEBATCH returned %d results, want %d", len(got), len(items))
 		}
 		for i := range 3 * keys {
 			if got[i].Status != wire.OK || got[i].Version == 0 {
-				t.Errorf("item %d: %+v", i, got[i])
+				t.Errorf("result of item %d = %+v, want OK with a version", i, got[i])
 			}
 		}
 		for i, want := range []wire.ItemResult{
@@ -165,27 +168,28 @@ func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
 			{Status: wire.NotFound}, {Status: wire.NotInteger},
 		} {
 			if g := got[3*keys+i]; g.Status != want.Status || string(g.Body) != string(want.Body) {
-				t.Errorf("item %d: %+v, want %+v", 3*keys+i, g, want)
+				t.Errorf("result of item %d = %+v, want %+v", 3*keys+i, g, want)
 			}
 		}
 		read := harness.ItemResults(t, c.Call(wire.OpGetBatch, 0, gets))
 		for i := range keys {
 			if want := fmt.Sprint("last-", i); string(read[i].Body) != want ||
 				read[i].Version != got[2*keys+i].Version {
-				t.Errorf("key %d: %+v, want %q of version %d", i, read[i], want, got[2*keys+i].Version)
+				t.Errorf("GETBATCH result for key %d = %+v, want %q with version %d",
+					i, read[i], want, got[2*keys+i].Version)
 			}
 		}
 		if read[keys].Status != wire.NotFound {
-			t.Errorf("an absent key: %+v", read[keys])
+			t.Errorf("GETBATCH result for a missing key = %+v, want NOT_FOUND", read[keys])
 		}
 		if empty := harness.ItemResults(t, c.Call(wire.OpWriteBatch, 0, harness.WriteBatchBody())); len(empty) != 0 {
-			t.Errorf("an empty batch: %+v", empty)
+			t.Errorf("an empty WRITEBATCH returned %+v, want no results", empty)
 		}
 		malformed := harness.WriteBatchBody(put("not-written", "x"), harness.WriteItem{Op: wire.OpPut, Body: []byte{1}})
 		if r := c.Call(wire.OpWriteBatch, 0, malformed); r.Status != wire.InvalidArgument {
-			t.Errorf("a malformed item: %v", r.Status)
+			t.Errorf("WRITEBATCH with a malformed item returned %v, want INVALID_ARGUMENT", r.Status)
 		}
-		harness.WantReply(t, "its neighbour", c.Call(wire.OpGet, 0, []byte("not-written")), wire.NotFound, "")
+		harness.WantReply(t, "the other item", c.Call(wire.OpGet, 0, []byte("not-written")), wire.NotFound, "")
 		harness.WantReply(t, "a read in a batch",
 			c.Call(wire.OpWriteBatch, 0,
 				harness.WriteBatchBody(harness.WriteItem{Op: wire.OpGet, Body: []byte("k")})), wire.InvalidArgument, "")
@@ -200,23 +204,23 @@ func TestNative_ReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
 	h.Preload("ballast", 2*harness.PrefetchBytes)
 	c := h.ConnectNative()
 	if !c.Session.Backend.WantsPrefetch() {
-		t.Fatal("nothing is prefetched")
+		t.Fatal("WantsPrefetch() = false, want true")
 	}
 	gets := wire.BeginBatch(nil)
 	for n := range 30 {
 		wire.FinishBatch(gets, 0, n)
 		got := harness.ItemResults(t, c.Call(wire.OpGetBatch, 0, gets))
 		if len(got) != n {
-			t.Fatalf("%d results for %d keys", len(got), n)
+			t.Fatalf("GETBATCH returned %d results, want %d", len(got), n)
 		}
 		for i := range got {
 			if string(got[i].Body) != fmt.Sprint(i) {
-				t.Errorf("key %d of %d: %q", i, n, got[i].Body)
+				t.Errorf("value of key %d in a batch of %d = %q, want the key's number", i, n, got[i].Body)
 			}
 		}
 		wire.FinishBatch(gets, 0, n+1)
 		gets = wire.AppendSized(gets, fmt.Sprint("key-", n))
-		harness.WantReply(t, "a last key that is cut off", c.Call(wire.OpGetBatch, 0, gets[:len(gets)-1]),
+		harness.WantReply(t, "truncated last key", c.Call(wire.OpGetBatch, 0, gets[:len(gets)-1]),
 			wire.InvalidArgument, "")
 		c.Put(fmt.Sprint("key-", n), fmt.Sprint(n))
 	}
@@ -241,11 +245,12 @@ func TestNative_ScansFindEveryKeyOnce(t *testing.T) {
 				seen := c.ScanAll(flags, "a:", limit)
 				for i := range keys {
 					if seen[fmt.Sprint("a:", i)] != 1 {
-						t.Fatalf("limit %d: key %d came %d times", limit, i, seen[fmt.Sprint("a:", i)])
+						t.Fatalf("scan with limit %d returned key %d %d times, want once",
+							limit, i, seen[fmt.Sprint("a:", i)])
 					}
 				}
 				if len(seen) != keys {
-					t.Errorf("limit %d: %d keys, want %d", limit, len(seen), keys)
+					t.Errorf("scan with limit %d returned %d keys, want %d", limit, len(seen), keys)
 				}
 			}
 		}
@@ -255,7 +260,7 @@ func TestNative_ScansFindEveryKeyOnce(t *testing.T) {
 		// Cursors that the server never issued must be harmless.
 		for _, cursor := range []uint64{1, 1<<48 - 1, 1 << 48, 1 << 60, 1<<64 - 1} {
 			if r := c.Call(wire.OpScan, 0, wire.AppendScan(nil, cursor, 10, "")); r.Status != wire.OK {
-				t.Errorf("cursor %d: %v", cursor, r.Status)
+				t.Errorf("SCAN at cursor %d returned %v, want OK", cursor, r.Status)
 			}
 		}
 	})

@@ -27,10 +27,10 @@ func TestNative_ReadsRefuseValuesOfOtherTypes(t *testing.T) {
 	putOther(h, "other")
 	if r := c.Call(wire.OpGet, 0, []byte("other")); r.Status != wire.WrongType ||
 		strings.Contains(string(r.Body), "packed") {
-		t.Errorf("GET: %+v", r)
+		t.Errorf("GET of a non-string key returned %+v, want WRONG_TYPE without the value", r)
 	}
 	if r := c.Call(wire.OpGet, wire.GetNoValue|wire.GetMeta, []byte("other")); r.Status != wire.OK || r.Version != 7 {
-		t.Errorf("GET without the value: %+v", r)
+		t.Errorf("metadata-only GET of a non-string key returned %+v, want OK with version 7", r)
 	}
 	var items wire.ItemResults
 	if err := items.Decode(c.Call(wire.OpGetBatch, 0, harness.KeysBody("other", "text")).Body); err != nil {
@@ -39,24 +39,24 @@ func TestNative_ReadsRefuseValuesOfOtherTypes(t *testing.T) {
 	for _, want := range []wire.Status{wire.WrongType, wire.OK} {
 		var item wire.ItemResult
 		if ok, err := items.Next(&item); !ok || err != nil || item.Status != want {
-			t.Errorf("GETBATCH: %+v, %v, want %v", item, err, want)
+			t.Errorf("GETBATCH item = %+v with error %v, want status %v", item, err, want)
 		}
 	}
 	if r := c.Call(wire.OpScan, 0, wire.AppendScan(nil, 0, 100, "")); r.Status != wire.WrongType {
-		t.Errorf("SCAN: %+v", r)
+		t.Errorf("SCAN that includes a non-string key returned %+v, want WRONG_TYPE", r)
 	}
 	if r := c.Call(wire.OpScan, 0, wire.AppendScan(nil, 0, 100, "te")); r.Status != wire.OK {
-		t.Errorf("SCAN of other keys: %+v", r)
+		t.Errorf("SCAN with a prefix that matches only strings returned %+v, want OK", r)
 	}
 	if r := c.Call(wire.OpScan, wire.ScanKeysOnly, wire.AppendScan(nil, 0, 100, "")); r.Status != wire.OK ||
 		!strings.Contains(string(r.Body), "other") {
-		t.Errorf("SCAN of keys: %+v", r)
+		t.Errorf("keys-only SCAN returned %+v, want OK with the non-string key included", r)
 	}
 	for kind, want := range map[uint8]string{store.KindString: "text", store.KindHash: "other", store.KindList: ""} {
 		r := c.Call(wire.OpScan, wire.ScanKeysOnly|wire.ScanOfKind(kind), wire.AppendScan(nil, 0, 100, ""))
 		for _, key := range []string{"text", "other"} {
 			if strings.Contains(string(r.Body), key) != (key == want) {
-				t.Errorf("SCAN of kind %d: %+v, want %q", kind, r, want)
+				t.Errorf("SCAN for kind %d returned %+v, want only the key %q", kind, r, want)
 			}
 		}
 	}
@@ -77,7 +77,7 @@ func TestNative_TypeErrorNeedsPermissionToRead(t *testing.T) {
 			p.Grant(0, leave)
 			c.Poll()
 			if r := c.One(c.Frames()); r.Status != want {
-				t.Errorf("%s with permission %v: %+v", name, leave, r)
+				t.Errorf("%s with barrier result %v returned %+v, want status %v", name, leave, r, want)
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func TestKeyspaceEvents_CommandsCauseTheEventsOfRedis(t *testing.T) {
 			events = append(events, m.payload+" "+m.channel[len(m.channel)-1:])
 		}
 		if got, want := strings.Join(events, ", "), strings.TrimSpace(want); got != want {
-			t.Errorf("%s caused the events %q, want %q", request, got, want)
+			t.Errorf("%s emitted the events %q, want %q", request, got, want)
 		}
 	}
 }

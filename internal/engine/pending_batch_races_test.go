@@ -94,17 +94,17 @@ func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 			suite.Eventually(t, "an unchanged key is confirmed", func() bool { return isCurrent(name, func() {}) })
 		}
 		if isCurrent("a", func() { l.send("SET #a changed").WantNext("+OK") }) {
-			t.Error("a key that was written counts as unchanged")
+			t.Error("Confirm reported an overwritten key as unchanged")
 		}
 		if isCurrent("absent", func() { l.send("SET #absent 1; DEL #absent").WantNext("+OK", 1) }) {
-			t.Error("a key that has come and gone counts as unchanged")
+			t.Error("Confirm reported a key that was created and deleted as unchanged")
 		}
 		l.send("SET #absent 1; DEL #absent").WantNext("+OK", 1)
 		if isCurrent("absent", func() { view.Continue(last) }) {
-			t.Error("a key that has come and gone between two attempts counts as unchanged")
+			t.Error("Confirm reported a key that was created and deleted between two attempts as unchanged")
 		}
 		if isCurrent("a", l.prepare) {
-			t.Error("a key that a pending batch writes counts as unchanged")
+			t.Error("Confirm reported a key that a prepared transaction writes as unchanged")
 		}
 	})
 }
@@ -123,7 +123,7 @@ return n`
 		c := newNativeClient(s)
 		for attempt := 1; attempt <= 2; attempt++ {
 			if got := c.do(1, append([]string{"EVAL", script, "3"}, keys...)...); got != ":1\r\n" {
-				t.Fatalf("attempt %d: %q", attempt, got)
+				t.Fatalf("attempt %d returned %q, want 1", attempt, got)
 			}
 		}
 	})
@@ -149,10 +149,10 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 		defer cancel()
 		_ = n.Keyspace().Flush(ctx, 0, nil)
 		if n.Transactions().Coordinator.Stats() != before && !view.Overdue(false) {
-			t.Error("the flush has begun a batch before its turn")
+			t.Error("the flush started a transaction while the job still held its reservation")
 		}
 		if suite.Long {
-			suite.Eventually(t, "the flush succeeds after the reservation", flush)
+			suite.Eventually(t, "the flush succeeds after the reservation expires", flush)
 		}
 	})
 }
@@ -188,11 +188,11 @@ func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
 		})
 		for _, s := range servers {
 			if s.Engine.Partitions[0].WriteLocked() && time.Since(began) < reserve.Longest/2 {
-				t.Error("partition 0 refuses writes, although the listing cannot run yet")
+				t.Error("partition 0 is locked for writes while the listing is still waiting for partition 1")
 			}
 		}
 		earlier.End()
-		suite.Eventually(t, "the listing has its reservation", reserved.Load)
+		suite.Eventually(t, "the listing acquires its reservation", reserved.Load)
 	})
 }
 
@@ -211,7 +211,7 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 		}
 		partition := slices.IndexFunc(other.PartitionSet().Partitions(), other.PartitionSet().Reader.Leads)
 		if first == nil || partition < 1 {
-			t.Fatal("the leaders are not in their places")
+			t.Fatal("invalid test setup: want a coordinator, and a different node that leads another partition")
 		}
 		view := remote.NewClient(first.Engine.Dataset, func() {}).NewView(noCopies{})
 		view.Begin()
@@ -220,16 +220,16 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 		view.Reserve(&remote.LockRequest{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true,
 			MayWrite: true})
 		if !other.PartitionSet().Partitions()[partition].WriteLocked() && time.Since(began) < reserve.Longest {
-			t.Fatal("the partition is not reserved")
+			t.Fatal("WriteLocked() = false after Reserve, want true")
 		}
 
 		first.Node.HandOver(t.Context())
 		// On a slow machine, the reservation may expire before the coordinator has changed.
 		inTime := time.Since(began) < reserve.Longest/4
-		suite.Eventually(t, "the reservation ends",
+		suite.Eventually(t, "the reservation is released",
 			func() bool { return !other.PartitionSet().Partitions()[partition].WriteLocked() })
 		if inTime && time.Since(began) >= reserve.Longest {
-			t.Error("the reservation has lasted until it expired")
+			t.Error("the reservation lasted until it expired, want it released when the coordinator changed")
 		}
 	})
 }
@@ -248,7 +248,7 @@ func TestListing_IsNotCommittedWithoutItsReservation(t *testing.T) {
 			view.Begin()
 			err := view.Commit([]partition.Part{{Partition: n.PartitionSet().Partitions()[1]}}, true, nil)
 			if err == nil {
-				t.Fatal("the batch is committed")
+				t.Fatal("Commit succeeded without the reservation, want ErrConflict")
 			}
 			return errors.Is(err, coordinator.ErrConflict)
 		})

@@ -38,7 +38,7 @@ func (l *lockedPartition) participate(m txn.Message) {
 	done := make(chan error, 1)
 	err := l.Node.PartitionSet().Writer.Participate(l.partition, m, nil, func(a txn.Answer, err error) {
 		if err == nil && a.Verdict != txn.Yes {
-			err = fmt.Errorf("the answer is %v", a.Verdict)
+			err = fmt.Errorf("got verdict %v, want Yes", a.Verdict)
 		}
 		done <- err
 	})

@@ -23,7 +23,7 @@ func wantReadBarriers(p *harness.Peer, t *testing.T, partitions ...int) {
 		got = append(got, asked.Partition)
 	}
 	if !slices.Equal(got, partitions) {
-		t.Fatalf("permits were requested for the partitions %v, want %v", got, partitions)
+		t.Fatalf("read barriers were requested for partitions %v, want %v", got, partitions)
 	}
 }
 
@@ -41,20 +41,21 @@ func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 		h.Preload(a, 1)
 		round := resptest.Commands("GET "+a, "HGET "+b+" f", "MGET {"+d+"}1 {"+d+"}2", "TTL "+a)
 		if got := c.TryRaw(strings.Repeat(round, 25) + resptest.Commands("GET d e")); got != "" {
-			t.Fatalf("answered without a permit: %q", got)
+			t.Fatalf("the pipeline returned %q before any read barrier completed, want no reply", got)
 		}
 		wantReadBarriers(p, t, 0, 1, 2)
 		p.Grant(2, nil)
 		p.Grant(1, nil)
 		if got := c.Ready(); got != "" {
-			t.Fatalf("%q went out before the first reply", got)
+			t.Fatalf("received %q before the first read's barrier completed, want no reply", got)
 		}
 		p.Grant(0, nil)
 		want := slices.Repeat([]any{"\x00", nil, []any{nil, nil}, -1}, 25)
 		resptest.Check(t, c.Ready(), append(want, "-ERR wrong number of arguments for 'get' command")...)
 		wantReadBarriers(p, t)
 		if !c.Session.Idle() || h.Server.InFlight.Load() != 0 {
-			t.Errorf("idle %v, %d in flight", c.Session.Idle(), h.Server.InFlight.Load())
+			t.Errorf("after all replies: idle = %v with %d requests in flight, want true and 0",
+				c.Session.Idle(), h.Server.InFlight.Load())
 		}
 	}
 }
@@ -82,11 +83,13 @@ func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
 		replies := c.Frames()
 		if len(replies) != 50 ||
 			slices.ContainsFunc(replies, func(r wire.Response) bool { return r.Status != step.want }) {
-			t.Fatalf("one permit has ended %d reads, want 50 with %v: %+v", len(replies), step.want, replies)
+			t.Fatalf("one read barrier completed %d reads, want 50 with status %v; replies: %+v",
+				len(replies), step.want, replies)
 		}
 	}
 	if !c.Session.Idle() || c.CopiedBytes() != 0 {
-		t.Errorf("idle %v, %d bytes held", c.Session.Idle(), c.CopiedBytes())
+		t.Errorf("after all replies: idle = %v with %d bytes held, want true and 0",
+			c.Session.Idle(), c.CopiedBytes())
 	}
 }
 
@@ -104,7 +107,7 @@ func TestReadBarrier_CoversNoReadThatArrivesLater(t *testing.T) {
 		resptest.Check(t, c.Ready(), nil, nil)
 	}
 	if got := c.TryRaw(get); got != "" {
-		t.Errorf("the permit of an earlier input has answered %q", got)
+		t.Errorf("GET returned %q using the barrier of an earlier input, want it to wait for its own", got)
 	}
 }
 
@@ -145,7 +148,7 @@ func TestReadBarrier_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
 	c.TryRaw(resptest.Commands("GET " + h.KeyIn(0)))
 	p.Grant(0, nil)
 	if got, n := c.Ready(), p.Samples.Load(); got != "$-1\r\n" || n != 1 {
-		t.Errorf("%q, counted %d times", got, n)
+		t.Errorf("GET returned %q and was sampled %d times, want nil and 1", got, n)
 	}
 }
 
@@ -158,7 +161,7 @@ func TestReadBarrier_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testin
 	c.Session.State.FromNode = true
 	c.Session.Input(harness.Frame(1, wire.OpGet, 0, []byte(h.KeyIn(0))))
 	if asked := p.TakeBarriers(); !slices.Equal(asked, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}) {
-		t.Errorf("asked for %v, want a lease", asked)
+		t.Errorf("requested the barriers %v, want one at the lease level", asked)
 	}
 }
 
@@ -178,7 +181,7 @@ func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
 		fail(p)
 		want := strings.Repeat(fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))), 3)
 		if got := c.Ready(); got != want {
-			t.Errorf("%s: %q, want %q", name, got, want)
+			t.Errorf("%s: the reads returned %q, want %q", name, got, want)
 		}
 	}
 }

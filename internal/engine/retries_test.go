@@ -39,13 +39,13 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 		pops := map[string][]string{
 			"command": {"LPOP", key, "1"},
 			"script":  {"EVAL", pop, "1", key},
-			"script that writes the job": {"EVAL",
+			"script that stores the element": {"EVAL",
 				"local j = redis.call('LPOP', KEYS[1]) redis.call('SET', '{'..KEYS[1]..'}', j) return j", "1", key},
 			"transaction": {"VEGA", "EXEC", "1", key, "*", "2", "LPOP", key, "2", "LLEN", key},
 			"writes":      {"VEGA", "EXEC", "1", key, "*", "2", "LPOP", key, "2", "PERSIST", key},
 		}
 		for name, request := range pops {
-			bubble.Step(t, "a large reply is stored, or nothing is executed: "+name, func(t *testing.T) {
+			bubble.Step(t, "a large reply is stored or the write is rejected: "+name, func(t *testing.T) {
 				c := connect()
 				job := strings.Repeat("j", 900<<10)
 				for sequence := uint64(1); ; sequence++ {
@@ -56,26 +56,28 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 					}
 					if again := c.do(sequence, request...); !strings.Contains(first, job) || again != first ||
 						sequence > 30 {
-						t.Fatalf("write %d: %.80q, and then %.80q", sequence, first, again)
+						t.Fatalf("write %d returned %.80q and its retry %.80q, want the same element "+
+							"twice, and BUSY by write 30", sequence, first, again)
 					}
 				}
 				if n := plain.Int("LLEN", key); n != 1 {
-					t.Errorf("the queue has %d jobs after a refusal", n)
+					t.Errorf("after the rejected pop, the queue has %d elements, want 1", n)
 				}
 				plain.Want(2, "LPUSH", key, "small")
 				if got := c.do(40, request...); !strings.Contains(got, "small") {
-					t.Errorf("a small job: %.80q", got)
+					t.Errorf("popping a small element returned %.80q, want the element", got)
 				}
 				c.acknowledged = 40
 				if got := c.do(41, request...); !strings.Contains(got, job) {
-					t.Errorf("after the acknowledgement: %.80q", got)
+					t.Errorf("after earlier replies were acknowledged, the pop returned %.80q, want "+
+						"the large element", got)
 				}
 				c.acknowledged = 41
 				c.do(42, "DEL", key)
 			})
 		}
 
-		bubble.Step(t, "writes whose replies are too large together are not executed", func(t *testing.T) {
+		bubble.Step(t, "writes with an oversized combined reply are not executed", func(t *testing.T) {
 			c := connect()
 			request := []string{"VEGA", "EXEC", "1", key, "*"}
 			for range 7 {
@@ -85,7 +87,7 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 			got := c.do(1, request...)
 			left := plain.Int("LLEN", key)
 			if !strings.HasPrefix(got, "-EXECABORT") || left != 7 {
-				t.Errorf("%.80q, and %d jobs are left", got, left)
+				t.Errorf("the transaction returned %.80q and left %d elements, want EXECABORT and 7", got, left)
 			}
 		})
 
@@ -105,21 +107,22 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 				func() { plain.Want(resptest.Any, "SCRIPT LOAD", set) },
 			},
 		} {
-			bubble.Step(t, "no attempt writes after an error: "+name, func(t *testing.T) {
+			bubble.Step(t, "a retry does not write after an error: "+name, func(t *testing.T) {
 				client := connect()
 				first := client.do(1, c.request...)
 				c.repair()
 				late := client.do(1, c.request...)
 				if late != first || plain.Int("EXISTS", key) != 0 {
-					t.Errorf("%q, and then %q", first, late)
+					t.Errorf("the first attempt returned %q and the retry %q, want the same "+
+						"error and no write", first, late)
 				}
 				if got := client.do(2, c.request...); !strings.Contains(got, "+OK") {
-					t.Errorf("a new request: %q", got)
+					t.Errorf("a new request returned %q, want OK", got)
 				}
 			})
 		}
 
-		bubble.Step(t, "an error that is not stored says so", func(t *testing.T) {
+		bubble.Step(t, "the reply indicates whether an error was stored", func(t *testing.T) {
 			c := connect()
 			for i, step := range []struct {
 				request []string
@@ -132,7 +135,8 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 			} {
 				got := c.do(uint64(i+1), step.request...)
 				if stored := c.flags&wire.ReplyRetryAfter == 0; got[0] != '-' || stored != step.stored {
-					t.Errorf("%q: %q, stored %v", step.request, got, stored)
+					t.Errorf("%q returned %q with stored = %v, want an error with stored = %v",
+						step.request, got, stored, step.stored)
 				}
 			}
 		})
@@ -162,11 +166,12 @@ func TestScript_RetryAfterARestartWithAPeerAddressIsNotExecutedAgain(t *testing.
 		script.OpFlags |= wire.CommandRetry
 		retry := h.ConnectNative().RoundTrip(script)
 		if string(retry.Body) != ":1\r\n" && retry.Status != wire.NeedsCoordinator {
-			t.Errorf("with a declared key: %v; the retry gets %v %q, want the first reply or the coordinator",
+			t.Errorf("declaresKey = %v: the retry returned %v %q, want the original reply or a redirect to "+
+				"the coordinator",
 				declaresKey, retry.Status, retry.Body)
 		}
 		if len(p.Entries) > 0 {
-			t.Errorf("with a declared key: %v; the retry has written %d entries", declaresKey, len(p.Entries))
+			t.Errorf("declaresKey = %v: the retry wrote %d log entries, want 0", declaresKey, len(p.Entries))
 		}
 	}
 }
@@ -207,6 +212,6 @@ func TestJob_ThatAStoppingNodeRefusesCanBeRepeated(t *testing.T) {
 	c := h.ConnectNative()
 	h.Engine.Cancel()
 	if r := c.RoundTrip(harness.Command(0, 2, "EVAL", "while true do end", "0")); r.Status != wire.ShuttingDown {
-		t.Errorf("a native client gets %q with the status %v", r.Body, r.Status)
+		t.Errorf("EVAL on a stopping node returned %q with status %v, want SHUTTING_DOWN", r.Body, r.Status)
 	}
 }

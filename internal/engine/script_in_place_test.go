@@ -60,7 +60,7 @@ func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
 					got, want := direct.Exchange(resptest.Inline(line, "PING x",
 						"EXEC")), job.Exchange(resptest.Inline(line, "ECHO x", "EXEC"))
 					if got != want && !strings.Contains(strings.ToUpper(line), "RAND") {
-						t.Errorf("%q: %q, but a job answers %q", line, got, want)
+						t.Errorf("%q returned %q in place, want %q, as returned by a job", line, got, want)
 					}
 					commands++
 				}
@@ -72,15 +72,16 @@ func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
 		if after := tablesOf(harness.New(t, options)); !maps.Equal(before, after) {
 			for key := range maps.Keys(before) {
 				if before[key] != after[key] {
-					t.Errorf("%q was %.200s\nafter a restart: %.200s", key, before[key], after[key])
+					t.Errorf("key %q differs after a restart:\nbefore: %.200s\n after: %.200s",
+						key, before[key], after[key])
 				}
 			}
-			t.Errorf("%d keys before the restart, %d after it", len(before), len(after))
+			t.Errorf("the data changed across a restart (%d keys before, %d after)", len(before), len(after))
 		}
 	})
 	// Some rollbacks are expected, because a command that fails is run again as a job.
 	if undone > commands/2 {
-		t.Errorf("%d of %d attempts were undone", undone, commands)
+		t.Errorf("%d of %d in-place attempts were rolled back, want at most half", undone, commands)
 	}
 }
 
@@ -100,7 +101,7 @@ func TestInPlaceAttempt_LeavesSortedSetsInTheSameFormAfterARestart(t *testing.T)
 		before = tablesOf(h)
 	})
 	if after := tablesOf(harness.New(t, options)); len(before) != 1 || !maps.Equal(before, after) {
-		t.Errorf("the tables have %.100q after a restart, want %.100q", after, before)
+		t.Errorf("after a restart, the tables contain %.100q, want %.100q", after, before)
 	}
 }
 
@@ -130,7 +131,7 @@ func TestInPlaceAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
 
 			c.Want("1", "EVAL", writeThen, 0, test.count)
 			if undone := h.Engine.UndoneAttempts(); undone < test.undone {
-				t.Errorf("%d attempts were undone, want at least %d", undone, test.undone)
+				t.Errorf("%d attempts were rolled back, want at least %d", undone, test.undone)
 			}
 			var channels []string
 			for _, m := range takeMessages(subscriber, c) {
@@ -139,7 +140,7 @@ func TestInPlaceAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
 			// The order may vary, because a job's writes are applied in partition order.
 			slices.Sort(channels)
 			if want := []string{"del", "incrby", "news", "rpush"}; !slices.Equal(channels, want) {
-				t.Errorf("the subscriber got messages on %q, want %q", channels, want)
+				t.Errorf("the subscriber received messages on %q, want %q", channels, want)
 			}
 			c.Want(resptest.Contains("cmdstat_rpush:calls=1,"), "INFO commandstats")
 		})
@@ -155,11 +156,12 @@ func TestInPlaceAttempt_IsUndoneIfTheLogRefusesIt(t *testing.T) {
 	replies := strings.Fields(c.Exchange(strings.Repeat(resptest.Command("EVAL", script, "0"), 200)))
 	for i, reply := range replies {
 		if reply != fmt.Sprint(":", i+1) {
-			t.Fatalf("script %d answers %s", i+1, reply)
+			t.Fatalf("script %d returned %s, want :%d", i+1, reply, i+1)
 		}
 	}
 	if len(replies) != 200 || h.Engine.UndoneAttempts() == 0 {
-		t.Errorf("%d replies, and %d attempts were undone", len(replies), h.Engine.UndoneAttempts())
+		t.Errorf("got %d replies and %d rolled-back attempts, want 200 replies and at least one rollback",
+			len(replies), h.Engine.UndoneAttempts())
 	}
 }
 
@@ -177,7 +179,7 @@ func TestInPlaceAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
 				reply := resptest.Strings(c.Exchange(resptest.Command("EVAL", move, "0", keys[0], keys[1]) +
 					"MGET b a\r\n"))
 				if len(reply) != 3 || strings.TrimPrefix(reply[1], "-") != strings.TrimPrefix(reply[2], "-") {
-					t.Errorf("a reader sees %v", reply)
+					t.Errorf("EVAL and MGET returned %v, want two values that sum to zero", reply)
 					return
 				}
 			}
@@ -208,7 +210,7 @@ func TestInPlaceAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
 			countTo(1)
 		}
 		if jobs := h.Engine.UndoneAttempts() - before; jobs != 4 {
-			t.Errorf("%d of 100 short runs were jobs, want 4", jobs)
+			t.Errorf("%d of 100 short runs were executed as jobs, want 4", jobs)
 		}
 	})
 }
@@ -227,12 +229,12 @@ func TestInPlaceAttempt_OfAnExpiredSessionIsNotAcknowledgedAndThenLost(t *testin
 		h.Clock.Advance(command.SessionLifetime)
 		req.Sequence++
 		if r := c.RoundTrip(req); r.Status != wire.SessionExpired {
-			t.Errorf("the write of the expired session gets %v %q", r.Status, r.Body)
+			t.Errorf("a write in an expired session returned %v %q, want SESSION_EXPIRED", r.Status, r.Body)
 		}
 		before = tablesOf(h)
 	})
 	if after := tablesOf(harness.New(t, options)); !maps.Equal(before, after) {
-		t.Errorf("%v before the restart, %v after it", before, after)
+		t.Errorf("the data changed across a restart:\nbefore: %v\n after: %v", before, after)
 	}
 }
 
@@ -259,6 +261,6 @@ return redis.call('PEXPIRETIME', 'lock') - now[1] * 1000 - math.floor(now[2] / 1
 	passes = true
 	const n = 30
 	if got := c.Exchange(strings.Repeat(resptest.Command("EVAL", script, "0"), n)); got != strings.Repeat(":1\r\n", n) {
-		t.Errorf("some locks last less than 300 of their 500 ms: %q", got)
+		t.Errorf("the scripts returned %q, want 1 from each: a 500 ms lock must have more than 300 ms left", got)
 	}
 }

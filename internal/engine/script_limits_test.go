@@ -21,7 +21,7 @@ func TestEval_ThatListsKeysCannotStopWritesForLong(t *testing.T) {
 	h.Engine.SetTimeouts(0, 20*time.Millisecond)
 	c := h.Connect()
 	const source = "redis.call('SET', 'mine', 1) while not redis.pcall('KEYS', '*').err do end"
-	c.Want("-ERR nothing was written: other writes wait for a script...", "EVAL", source, 0)
+	c.Want("-ERR nothing was written: a script or transaction that lists keys...", "EVAL", source, 0)
 	c.Want(1, "SETNX mine 2")
 }
 
@@ -42,7 +42,7 @@ func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 	runner.WantNext("-ERR Script killed...")
 	c.Want(resptest.Contains("errorstat_EXECABORT:count=1\r\n"), "INFO errorstats")
 	if got := takeMessages(subscriber, c); len(got) > 0 {
-		t.Errorf("the killed script has published %q", got)
+		t.Errorf("the killed script published %q, want no messages", got)
 	}
 }
 
@@ -53,12 +53,12 @@ func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
 	writer := h.Connect()
 	reader.Send(`EVAL "while not redis.pcall('KEYS', '*').err do end" 0`)
 	suite.Eventually(t, "a running script", func() bool { return h.Engine.Running.Len() == 1 })
-	suite.Eventually(t, "a write ends the script", func() bool {
+	suite.Eventually(t, "a write aborts the script", func() bool {
 		writer.Want("+OK", "SET k v")
 		return len(reader.Delivered) > 0
 	})
-	if got := reader.Pushed(); !strings.Contains(got, "may only read") {
-		t.Errorf("the script: %s", got)
+	if got := reader.Pushed(); !strings.Contains(got, "its user is read-only") {
+		t.Errorf("the read-only user's script returned %s, want it to be aborted for blocking writes", got)
 	}
 }
 
@@ -89,14 +89,14 @@ func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
 			// the loop is made longer until it counts as slow on this machine.
 			c := h.Connect()
 			iterations := 10_000
-			suite.Eventually(t, "the end of an endless script", func() bool {
+			suite.Eventually(t, "an endless script is aborted", func() bool {
 				iterations *= 2
 				c.Do("EVAL", loop, len(test.keys), test.keys, iterations)
 				return len(ended) > 0
 			})
 			c.Want(1, "EVAL", loop, len(test.keys), test.keys, iterations)
-			resptest.Check(t, <-ended, resptest.Contains("the script or transaction was ended without a write, "+
-				"because it ran for too long while other requests waited for it"))
+			resptest.Check(t, <-ended, resptest.Contains("the script or transaction was aborted without "+
+				"writing anything, because it ran for too long while other requests waited for it"))
 		})
 	}
 }
@@ -108,9 +108,10 @@ func TestScript_EndedByItsDeadlineNamesTheSetting(t *testing.T) {
 	endless.DeadlineMs = 1
 	reply := string(c.RoundTrip(endless).Body)
 	if !strings.Contains(reply, "without a write") || !strings.Contains(reply, "proxy-timeout") {
-		t.Errorf("the endless script returned %q, want it stopped without a write by proxy-timeout", reply)
+		t.Errorf("the endless script returned %q, want an error that names proxy-timeout and says that "+
+			"nothing was written", reply)
 	}
-	harness.WantReply(t, "its write", c.Call(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
+	harness.WantReply(t, "GET after the abort", c.Call(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
 }
 
 // The memory that a script's commands retain, such as messages, key names and written values,
@@ -132,7 +133,7 @@ func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 		c.Want(0, "DBSIZE")
 		c.Want("+OK", "SCRIPT FLUSH")
 		if used := h.Server.Buffers.Used(); used > idle+1<<10 { // allow for an entry in the slow log
-			t.Errorf("%s: %d bytes stay charged", call, used-idle)
+			t.Errorf("%s: %d bytes are still charged after the script, want at most 1 KiB", call, used-idle)
 		}
 		idle = h.Server.Buffers.Used()
 	}

@@ -40,13 +40,13 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 		fillLarge(c, "SADD {a}s %d", resultElements+100)
 	}
 	if h.Engine.Partition([]byte("a")) == h.Engine.Partition([]byte("b")) {
-		t.Fatal("the keys are in one partition")
+		t.Fatal("invalid test setup: the tags {a} and {b} map to the same partition")
 	}
 	same := func(request string) {
 		t.Helper()
 		request = strings.ReplaceAll(request, "; ", "\r\n") + "\r\n"
 		if got, want := several.Exchange(request), one.Exchange(request); got != want || strings.HasPrefix(got, "-") {
-			t.Fatalf("%q: %.200q, want %.200q", request, got, want)
+			t.Fatalf("%q returned %.200q, want %.200q and no error", request, got, want)
 		}
 	}
 	logged := func() uint64 { return h.Node.Status().Stats().Log.RecordBytes }
@@ -64,7 +64,7 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 	} {
 		before := logged()
 		if same(request); logged()-before > 2000 {
-			t.Errorf("%s: %d bytes in the log", request, logged()-before)
+			t.Errorf("%s wrote %d bytes to the log, want at most 2000", request, logged()-before)
 		}
 	}
 	for range 2 {
@@ -90,6 +90,7 @@ func TestEval_ScriptsOnALargeCollectionLeaveNoGarbageBehind(t *testing.T) {
 		c.Do(fmt.Sprintf(`EVAL "redis.call('LSET', KEYS[1], %d, 'x')" 1 l`, rng.IntN(4000)))
 	}
 	if after := memory.Used(); after > before+before/4 || !strings.Contains(c.Do("LRANGE l 0 -1"), "x") {
-		t.Errorf("%d bytes before the scripts, %d after them", before, after)
+		t.Errorf("memory usage was %d bytes before the scripts and %d after, want the writes applied with "+
+			"at most a quarter more", before, after)
 	}
 }

@@ -24,6 +24,6 @@ func TestLane_ScriptsOfABatchAllocateNothingOfTheirOwn(t *testing.T) {
 	}
 	// Allow for the few allocations that each batch of jobs makes.
 	if n := testing.AllocsPerRun(10, func() { c.Exchange(requests) }) / scripts; n > 0.9 {
-		t.Errorf("%.1f allocations for each script", n)
+		t.Errorf("got %.1f allocations per script, want at most 0.9", n)
 	}
 }

@@ -20,7 +20,7 @@ func ledKey(t *testing.T, s *harness.Harness) (key string, partition int) {
 			return key, p.Number
 		}
 	}
-	t.Fatal("the node leads nothing")
+	t.Fatal("the node does not lead any partition")
 	return "", 0
 }
 
@@ -45,7 +45,7 @@ func TestEval_ScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
 			}
 		}
 		if added := p.State().Index - before; added > 5 { // allow for Raft's own entries
-			t.Errorf("100 scripts that only read have added %d entries", added)
+			t.Errorf("100 read-only scripts added %d log entries, want at most 5", added)
 		}
 	})
 }
@@ -113,7 +113,7 @@ func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
 			got := c.do(1, "EVAL",
 				"if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 1) return 'mine'", "1", key)
 			if got != resptest.Bulk("mine") {
-				t.Errorf("%s: EVAL returned %q, want mine", try, got)
+				t.Errorf(`%s attempt: EVAL returned %q, want "mine"`, try, got)
 			}
 		}
 	})
@@ -148,10 +148,11 @@ func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T
 		commit := []string{"VEGA", "COMMIT", "1", key, "*", "3", "APPEND", key, "1", "2", "INCR", key}
 		repeated := c.do(2, commit...)
 		if got := c.do(3, "GETDEL", key); got != resptest.Bulk("no number") || repeated[0] != '-' {
-			t.Fatalf("the reply is %q, and the value %q", repeated, got)
+			t.Fatalf("VEGA COMMIT returned %q and left the value %q, want an error and an unchanged value",
+				repeated, got)
 		}
 		if got := c.do(2, commit...); got != repeated {
-			t.Errorf("first: %q", got)
+			t.Errorf("the late attempt returned %q, want the stored reply %q", got, repeated)
 		}
 		resptest.Check(t, c.do(4, "EXISTS", key), 0)
 	})

@@ -63,7 +63,7 @@ func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
 		requests = append(requests, resptest.Command("MGET", "{a}k", "{a}k2"), resptest.Command("DEL", "{a}klist"))
 		for _, r := range requests {
 			if got, want := leader.Exchange(r), model.Exchange(r); got != want {
-				t.Fatalf("round %d, %.600q: got %.300q, want %.300q", round, r, got, want)
+				t.Fatalf("round %d: %.600q returned %.300q, want %.300q", round, r, got, want)
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func TestEval_InAClusterCopiesOnlyTheUsedPartsOfALongString(t *testing.T) {
 	c.Want(1, "EVAL", script, "1", "bits")
 	const whole = "redis.call('SETBIT', KEYS[1], 7, 1) return redis.pcall('DIGEST', KEYS[1])"
 	if got := c.Do("EVAL", whole, "1", "bits"); !strings.Contains(got, "buffer-limit") {
-		t.Errorf("the whole string is copied without a charge: got %q", got)
+		t.Errorf("a script that reads the whole string returned %q, want a buffer-limit error", got)
 	}
 }
 

@@ -60,7 +60,7 @@ func newPipedLane(t *testing.T) *pipedLane {
 func (l *pipedLane) appended(n int) {
 	l.T.Helper()
 	var writes int
-	suite.Eventually(l.T, "an entry", func() bool {
+	suite.Eventually(l.T, "an entry is proposed", func() bool {
 		_, writes = l.peer.Waiting()
 		return writes >= n
 	})
@@ -80,7 +80,7 @@ func (l *pipedLane) eval(script string) {
 func (l *pipedLane) evalAndAwaitRun(script string) {
 	before := l.logged.Load()
 	l.eval("redis.log(redis.LOG_WARNING, 'runs') " + script)
-	suite.Eventually(l.T, "the script", func() bool { return l.logged.Load() > before })
+	suite.Eventually(l.T, "the script runs", func() bool { return l.logged.Load() > before })
 }
 
 // idle gives the lane time to do something that it must not do, by running scripts in another
@@ -103,7 +103,7 @@ func (l *pipedLane) other(n int, args ...string) {
 func (l *pipedLane) finish(want ...any) {
 	l.T.Helper()
 	got := ""
-	suite.Eventually(l.T, "the replies", func() bool {
+	suite.Eventually(l.T, "all replies arrive", func() bool {
 		if reads, writes := l.peer.Waiting(); writes > 0 {
 			l.peer.Commit(1)
 		} else if reads > 0 {
@@ -132,7 +132,7 @@ func TestLane_ProposesTheNextBatchBeforeTheLastOneIsCommitted(t *testing.T) {
 		l.eval("return r('INCR', '{a}n') + 10 * r('EXISTS', '{a}gone') + 100 * r('LLEN', '{a}list')")
 		l.appended(3)
 		if got := l.Ready(); got != "" {
-			t.Errorf("%q is answered before its commit", got)
+			t.Errorf("received %q before the commit, want no reply", got)
 		}
 		l.finish(1, 5, 103)
 		l.wantEntries(3)
@@ -176,7 +176,7 @@ func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
 	// The second script finds the lock missing regardless of whether the first script or the other
 	// client deleted it, so its own version check cannot detect the first script's failure.
 	const claim = "return r('SETNX', '{a}lock', 2)"
-	bubble.Run(t, "that has written another key", func(t *testing.T) {
+	bubble.Run(t, "previous batch writes another key", func(t *testing.T) {
 		l := newPipedLane(t)
 		l.eval("return r('SETNX', '{a}lock', 1)")
 		l.finish(1)
@@ -187,7 +187,7 @@ func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
 		l.appended(3)
 		l.finish(0, 1)
 	})
-	bubble.Run(t, "that has only deleted", func(t *testing.T) {
+	bubble.Run(t, "previous batch only deletes", func(t *testing.T) {
 		l := newPipedLane(t)
 		l.eval("return r('SETNX', '{a}lock', 1)")
 		l.finish(1)
@@ -225,7 +225,7 @@ func TestLane_ReadWaitsForTheWritesThatItHasSeenAndStaysOutOfTheLog(t *testing.T
 		l.appended(1)
 		l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
 		if got := l.Ready(); got != "" {
-			t.Errorf("%q is answered before its commit", got)
+			t.Errorf("received %q before the commit, want no reply", got)
 		}
 		l.finish(102, 102)
 		l.wantEntries(4) // the SET, the first INCR twice, and the second INCR

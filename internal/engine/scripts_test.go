@@ -86,7 +86,7 @@ func TestEval_IsAtomic(t *testing.T) {
 				from := accounts[(i+n)%4]
 				to := accounts[(i+n+1+n%3)%4]
 				if got := c.Do("EVAL", move, 2, from, to, n); !resptest.Match(got, nil) {
-					t.Errorf("a move returned %q, want nil", got)
+					t.Errorf("a transfer returned %q, want nil", got)
 				}
 				c.Do("INCR", accounts[n%4])
 				c.Do("DECR", accounts[n%4])
@@ -96,7 +96,7 @@ func TestEval_IsAtomic(t *testing.T) {
 	for range rounds {
 		// Each client may be between its INCR and its DECR.
 		if got := auditor.Int("EVAL", sum, len(accounts), accounts); got < total || got > total+clients {
-			t.Errorf("the sum is %d, want %d to %d", got, total, total+clients)
+			t.Errorf("sum of all accounts = %d, want between %d and %d", got, total, total+clients)
 		}
 	}
 	wg.Wait()
@@ -114,11 +114,12 @@ func TestEval_DataIsBounded(t *testing.T) {
 		return "MULTI\r\nEVAL return(1) 0\r\n" + b.String() + "EXEC\r\n"
 	}
 	if got := c.Exchange(transaction(300)); !strings.Contains(got, "than buffer-limit") {
-		t.Errorf("300 MiB: %q", got[max(0, len(got)-100):])
+		t.Errorf("the reply to a 300 MiB transaction ends with %q, want a buffer-limit error",
+			got[max(0, len(got)-100):])
 	}
 	c.Want(nil, `EVAL "return redis.call('GET', '1')" 0`)
 	if got := c.Exchange(transaction(80)); strings.Contains(got, "-") {
-		t.Errorf("80 MiB: %q", got[max(0, len(got)-100):])
+		t.Errorf("the reply to an 80 MiB transaction ends with %q, want no error", got[max(0, len(got)-100):])
 	}
 }
 
@@ -177,7 +178,7 @@ func TestEval_PipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 		got := resptest.Strings(c.Do("LRANGE", list, 0, -1))
 		got = slices.DeleteFunc(got, func(element string) bool { return element == "other" })
 		if !slices.Equal(got, want) {
-			t.Errorf("the scripts have appended %v, want 0 to %d in order", got, scripts-1)
+			t.Errorf("the scripts appended %v, want 0 to %d in order", got, scripts-1)
 		}
 	}
 
@@ -185,7 +186,7 @@ func TestEval_PipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 	before := p.State().Index
 	run("alone")
 	if entries := p.State().Index - before; entries >= scripts {
-		t.Errorf("%d scripts have added %d entries to the log", scripts, entries)
+		t.Errorf("%d scripts added %d log entries, want fewer entries than scripts", scripts, entries)
 	}
 
 	other := h.Dial()
@@ -207,7 +208,7 @@ func TestEval_FewScriptsWithLargeRepliesRunConcurrently(t *testing.T) {
 	for sent := 0; sent < 40<<20; c.Session.Resume() {
 		// Pending replies are limited to 4 MiB, and each reply is 1 MiB.
 		if open := c.Session.Queue.Open; open > 4 {
-			t.Fatalf("%d scripts are in progress", open)
+			t.Fatalf("%d scripts are in progress, want at most 4", open)
 		} else if open > 0 {
 			c.Session.Complete(<-c.Delivered)
 		}

@@ -82,7 +82,7 @@ func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
 				}
 				if balances := resptest.Strings(exec(c, readAll...)); len(balances) != accounts ||
 					sumOf(t, balances) != 0 {
-					t.Fatalf("the balances are %v, want %d whose sum is 0", balances, accounts)
+					t.Fatalf("got the balances %v, want %d balances that sum to 0", balances, accounts)
 				}
 			}
 		})

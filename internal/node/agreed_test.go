@@ -38,7 +38,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 		for i := range c.nodes {
 			for _, n := range c.nodes {
 				if v := metagroup.AgreedVersion(n.meta.View()); v != clusterversion.Oldest {
-					t.Fatalf("version %d is agreed on after %d of 3 upgrades", v, i)
+					t.Fatalf("after %d of 3 upgrades, AgreedVersion() = %d, want %d", i, v, clusterversion.Oldest)
 				}
 			}
 			c.stop(i)
@@ -49,17 +49,18 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 			view := c.nodes[i].meta.View()
 			if op := c.nodes[i].network.RaiseVersion(view); i < 2 &&
 				(op != nil || metagroup.AgreedVersion(view) != clusterversion.Oldest) {
-				t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, metagroup.AgreedVersion(view), op)
+				t.Fatalf("after %d of 3 upgrades, AgreedVersion() = %d and RaiseVersion() = %v, want the "+
+					"oldest version and nil", i+1, metagroup.AgreedVersion(view), op)
 			}
 			c.settled(3)
 			if got := c.get("key"); got != "value" {
-				t.Fatalf("after %d upgrades: read %q", i+1, got)
+				t.Fatalf("after %d upgrades, get(key) = %q, want %q", i+1, got, "value")
 			}
 		}
 		for i, n := range c.nodes {
 			suite.Eventually(t, "the newest version is agreed on", func() bool { return metagroup.AgreedVersion(n.meta.View()) == nextVersion })
 			if got := c.get("key"); got != "value" {
-				t.Fatalf("read %q when node %d knew", got, i)
+				t.Fatalf("after node %d learned the new version, get(key) = %q, want %q", i, got, "value")
 			}
 		}
 	})
@@ -99,7 +100,7 @@ func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.
 		c.add(wal.Always)
 		view := c.nodes[0].meta.View()
 		if v := metagroup.AgreedVersion(view); v != nextVersion {
-			t.Errorf("%d members, and the agreed version is %d", len(view.Members), v)
+			t.Errorf("with %d members, AgreedVersion() = %d, want %d", len(view.Members), v, nextVersion)
 		}
 	})
 }
@@ -120,7 +121,7 @@ func TestAgreedVersion_NodesOfTwoVersionsFoundOneClusterFromOneListOfSeeds(t *te
 					o.Cluster.NewestVersion = versions[i]
 					n, err := Open(o)
 					if err != nil {
-						t.Errorf("versions %v: node %d cannot open: %v", versions, i, err)
+						t.Errorf("versions %v: node %d: Open failed: %v", versions, i, err)
 						return
 					}
 					t.Cleanup(func() { n.Close() })
@@ -129,7 +130,7 @@ func TestAgreedVersion_NodesOfTwoVersionsFoundOneClusterFromOneListOfSeeds(t *te
 					}
 					n.network.Advertise(addr, "", "")
 					if err := n.Load(t.Context()); err != nil {
-						t.Errorf("versions %v: node %d cannot join: %v", versions, i, err)
+						t.Errorf("versions %v: node %d: Load failed: %v", versions, i, err)
 						return
 					}
 					if got, want := metagroup.AgreedVersion(n.meta.View()), slices.Min(versions); got != want {
@@ -158,7 +159,7 @@ func TestAgreedVersion_OnlyMemberRunsAtTheNewVersionAsSoonAsItIsReady(t *testing
 		older.Cluster.NewestVersion = clusterversion.Oldest
 		const want = "start this node with a newer release"
 		if _, err := Open(older); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("an older node that wants to join gets %v, want %q", err, want)
+			t.Errorf("Open of an older joining node = %v, want an error containing %q", err, want)
 		}
 	})
 }
@@ -195,7 +196,8 @@ func TestAgreedVersion_StaysIfAnOlderNodeHasJoinedJustBeforeACrash(t *testing.T)
 			time.Sleep(3 * time.Second)
 			view := n.meta.View()
 			if v := metagroup.AgreedVersion(view); len(view.Members) > 1 && v != clusterversion.Oldest {
-				t.Errorf("after crash %d, the cluster runs at version %d, which locks a member out", i, v)
+				t.Errorf("after crash %d, AgreedVersion() = %d, want the oldest version, which the "+
+					"second member needs", i, v)
 			}
 			closeNode(t, n)
 		}

@@ -49,7 +49,7 @@ func (c *testCluster) holdRecords(i int) (release func()) {
 	}()
 	end := sync.OnceFunc(func() { cancel(); <-done })
 	c.t.Cleanup(end)
-	suite.Eventually(c.t, "records wait for space", func() bool {
+	suite.Eventually(c.t, "records are waiting for log space", func() bool {
 		waits := false
 		n.loop.DoAndWait(func() { waits = n.loop.HasBacklog() })
 		return waits
@@ -75,11 +75,11 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 		}
 		release := c.holdRecords(i)
 		if err := s.to(t.Context(), n); !errors.Is(err, wal.ErrNoSpace) {
-			t.Errorf("the snapshot: %v", err)
+			t.Errorf("receiving the snapshot returned %v, want ErrNoSpace", err)
 		}
 		for _, path := range files(t, n.opts.FS, "snapshots", "") {
 			if strings.Contains(path, snapshot.FileName(partition.GroupID(0), s.index)) {
-				t.Errorf("%s was published", path)
+				t.Errorf("snapshot %s was published while records were waiting for space", path)
 			}
 		}
 		release()
@@ -112,7 +112,8 @@ func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 		for _, kind := range []uint8{peers.CallInfo, peers.CallJoin} {
 			_, err := asker.Call(t.Context(), n.network.PeerAddr(), kind, join)
 			if err == nil || !strings.Contains(err.Error(), wal.ErrNoSpace.Error()) || n.dir.HadPeers() {
-				t.Errorf("call %d: error %v, HadPeers %v; want ErrNoSpace and false", kind, err, n.dir.HadPeers())
+				t.Errorf("call %d: error = %v, HadPeers() = %v; want ErrNoSpace and false",
+					kind, err, n.dir.HadPeers())
 			}
 		}
 		release()
@@ -140,7 +141,7 @@ func TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended(t *testing.T) {
 		var err error
 		n.loop.DoAndWait(func() { err = n.loop.Record(recs...) })
 		if err != nil {
-			t.Errorf("%d records: %v", len(recs), err)
+			t.Errorf("Record with %d records failed: %v", len(recs), err)
 		}
 	})
 }

@@ -34,7 +34,8 @@ func (c *testCluster) backUp() map[string]string {
 		})
 		meta, entries := entriesOf(c.t, readAll(c.t, n, info))
 		if meta.Index != info.Index || meta.Cluster != [16]byte(n.dir.Cluster) {
-			c.t.Errorf("partition %d: %+v of %+v", p, meta, info)
+			c.t.Errorf("partition %d: snapshot header = %+v, want this cluster's ID and the index in %+v",
+				p, meta, info)
 		}
 		for k, v := range entries {
 			all[k] = v
@@ -60,14 +61,14 @@ func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWithAnyLeader(t *testing.T)
 			}
 			put("one-")
 			if got := c.backUp(); canonical(got) != canonical(want) {
-				t.Errorf("got\n%s\nwant\n%s", canonical(got), canonical(want))
+				t.Errorf("backup contains\n%s\nwant\n%s", canonical(got), canonical(want))
 			}
 			put("two-")
 			dead := c.nodes[0]
 			c.nodes[0] = nil
 			dead.Close()
 			if got := c.backUp(); canonical(got) != canonical(want) {
-				t.Errorf("after a node was stopped: got\n%s\nwant\n%s", canonical(got), canonical(want))
+				t.Errorf("after stopping a node, backup contains\n%s\nwant\n%s", canonical(got), canonical(want))
 			}
 		})
 	}
@@ -83,7 +84,7 @@ func TestBackup_OnlyTheCoordinatorStartsABackup(t *testing.T) {
 			if n == leader {
 				continue
 			}
-			suite.Eventually(t, "a follower names the leader", func() bool {
+			suite.Eventually(t, "BeginAll on a follower returns NotLeaderError", func() bool {
 				_, _, err := n.backups.BeginAll(t.Context(), 0)
 				var elsewhere *partition.NotLeaderError
 				return errors.As(err, &elsewhere)

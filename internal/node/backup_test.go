@@ -26,7 +26,7 @@ func readAll(t testing.TB, n *Node, info nodeapi.BackupInfo) []byte {
 	for buf := make([]byte, 777); ; {
 		got, read, err := n.backups.Read(t.Context(), info.Token, info.Partition, int64(len(all)), buf)
 		if err != nil || got != info {
-			t.Fatalf("%+v, want %+v: %v", got, info, err)
+			t.Fatalf("Read() = %+v, %v; want %+v, nil", got, err, info)
 		}
 		if read == 0 {
 			break
@@ -34,7 +34,7 @@ func readAll(t testing.TB, n *Node, info nodeapi.BackupInfo) []byte {
 		all = append(all, buf[:read]...)
 	}
 	if int64(len(all)) != info.Size {
-		t.Fatalf("read %d bytes of %d", len(all), info.Size)
+		t.Fatalf("read %d bytes, want %d", len(all), info.Size)
 	}
 	return all
 }
@@ -87,7 +87,7 @@ func backUp(t testing.TB, n *Node) map[string]string {
 		}
 		meta, entries := entriesOf(t, readAll(t, n, info))
 		if meta.Group != partition.GroupID(p.Number) || meta.Index != info.Index || meta.Entries != info.Entries || int(meta.Partitions) != len(n.set.Present()) {
-			t.Errorf("%+v of %+v", meta, info)
+			t.Errorf("snapshot header %+v does not match the partition and its backup info %+v", meta, info)
 		}
 		for k, v := range entries {
 			all[k] = v
@@ -105,11 +105,11 @@ func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 			n := open(t, o)
 			defer n.Close()
 			if got := backUp(t, n); len(got) != 0 {
-				t.Errorf("of an empty node: %v", got)
+				t.Errorf("backup of an empty node = %v, want no keys", got)
 			}
 			model := fill(t, n, newRand(t), 500, map[string]string{})
 			if got := canonical(backUp(t, n)); got != canonical(model) {
-				t.Errorf("got\n%s\nwant\n%s", got, canonical(model))
+				t.Errorf("backup contains\n%s\nwant\n%s", got, canonical(model))
 			}
 			// This is more backups than may be open at the same time, so it fails unless End closes
 			// each one.
@@ -159,7 +159,7 @@ func TestBackup_OfABusyNodeIsConsistent(t *testing.T) {
 		_, entries := entriesOf(t, readAll(t, n, info))
 		n.backups.End(info.Token, info.Partition)
 		if a, b := entries["{t}a"], entries["{t}b"]; a < least || b < least || b > a {
-			t.Errorf("a is %s, b is %s, %s was acknowledged", a, b, least)
+			t.Errorf("backup has a = %s and b = %s, want a >= b >= %s (the last acknowledged value)", a, b, least)
 		}
 	}
 	close(stop)
@@ -179,7 +179,7 @@ func TestBackup_TakesTheNewestSnapshotIfNothingHasChanged(t *testing.T) {
 	backUp(t, n)
 	after, err := snapshot.List(disk, n.dir.SnapshotDir())
 	if err != nil || len(after) != len(before) {
-		t.Errorf("%d snapshots became %d: %v", len(before), len(after), err)
+		t.Errorf("after the backup, List() = %d snapshots, %v; want %d, nil", len(after), err, len(before))
 	}
 }
 
@@ -204,7 +204,7 @@ func TestBackup_OpenBackupSurvivesTheDeletionOfItsFile(t *testing.T) {
 		snapshotNow(t, n)
 	}
 	if _, err := disk.Stat(n.dir.SnapshotDir() + "/" + snapshot.FileName(partition.GroupID(p.Number), info.Index)); err == nil {
-		t.Fatal("the file was not pruned: the test proves nothing")
+		t.Fatal("test setup: the backup's snapshot file was not pruned")
 	}
 	if _, entries := entriesOf(t, readAll(t, n, info)); entries["k"] != "old" {
 		t.Errorf("the backup contains %v, want k=old", entries)
@@ -221,10 +221,10 @@ func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := n.backups.Read(t.Context(), info.Token, info.Partition, 0, make([]byte, 1)); !errors.Is(err, nodeapi.ErrBackupGone) {
-		t.Errorf("read: %v", err)
+		t.Errorf("Read after Close = %v, want ErrBackupGone", err)
 	}
 	if _, err := beginBackupOf(t, n, n.set.Partitions()[0]); !errors.Is(err, nodeapi.ErrClosed) {
-		t.Errorf("begin: %v", err)
+		t.Errorf("starting a backup after Close returned %v, want ErrClosed", err)
 	}
 }
 
@@ -245,7 +245,7 @@ func TestBackup_WhoseFileCouldNotBeWrittenIsGoneAfterItsError(t *testing.T) {
 	for _, wantGone := range []bool{false, true} {
 		_, _, err := n.backups.Read(t.Context(), token, n.set.Partition([]byte("key")).Number, 0, nil)
 		if err == nil || errors.Is(err, nodeapi.ErrBackupGone) != wantGone {
-			t.Fatalf("%v, want that the backup is gone: %v", err, wantGone)
+			t.Fatalf("Read() = %v, want an error for which errors.Is(err, ErrBackupGone) is %v", err, wantGone)
 		}
 	}
 }

@@ -52,13 +52,13 @@ func TestBootstrap_NodesWithOneListOfSeedsCreateOneCluster(t *testing.T) {
 				o.Partitions = 0
 				n, err := Open(o)
 				if err != nil {
-					t.Errorf("node %d: %v", i, err)
+					t.Errorf("node %d: Open failed: %v", i, err)
 					return
 				}
 				nodes[i] = n
 				n.network.Advertise(addr, "", "")
 				if err := n.Load(t.Context()); err != nil {
-					t.Errorf("node %d: %v", i, err)
+					t.Errorf("node %d: Load failed: %v", i, err)
 				}
 			})
 		}
@@ -69,10 +69,10 @@ func TestBootstrap_NodesWithOneListOfSeedsCreateOneCluster(t *testing.T) {
 			}
 			defer n.Close()
 			if n.clusterID != nodes[0].clusterID {
-				t.Errorf("node %d is in cluster %s, the first one in %s", i, n.clusterID, nodes[0].clusterID)
+				t.Errorf("node %d is in cluster %s, want %s like node 0", i, n.clusterID, nodes[0].clusterID)
 			}
 			if len(n.set.Present()) != 1 {
-				t.Errorf("node %d has %d partitions", i, len(n.set.Present()))
+				t.Errorf("node %d has %d partitions, want 1", i, len(n.set.Present()))
 			}
 		}
 	})
@@ -92,10 +92,10 @@ func TestBootstrap_SingleNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *t
 		c.start(0)
 		n := c.nodes[0]
 		if why := n.status.Detached(); !strings.Contains(why, lost.String()[:8]) || !strings.Contains(why, "--join") {
-			t.Errorf("Detached() = %q, want the id of the lost cluster and a hint at --join", why)
+			t.Errorf("Detached() = %q, want it to mention the lost ID and --join", why)
 		}
 		if _, err := n.set.Writer.Submit(n.set.Partitions()[0], n.Now(), nil, nil); !errors.Is(err, partition.ErrAddressClaimed) {
-			t.Errorf("a write: %v", err)
+			t.Errorf("Submit() = %v, want ErrAddressClaimed", err)
 		}
 		c.nodes[1].Close()
 		c.nodes[2].Close()

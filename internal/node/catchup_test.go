@@ -74,7 +74,7 @@ func TestCatchUp_NeedsNoSnapshotAfterRestartsASplitAndAHungRead(t *testing.T) {
 		close(hung)
 		c.holdEverywhere(want)
 		if got := c.nodes[2].status.Stats().Cluster.Snapshots.Received; got != 0 {
-			t.Errorf("the node has received %d snapshots, want none", got)
+			t.Errorf("the node received %d snapshots, want 0", got)
 		}
 	})
 }
@@ -92,7 +92,7 @@ func TestCatchUp_NodeIsNotReadyWhileItLoadsASnapshot(t *testing.T) {
 		}))
 		c.awaitReason(0, "is loading a snapshot of partition 0")
 		if why := c.nodes[2].status.WhyNotReady(); why == "" {
-			t.Error("the node is ready")
+			t.Error("WhyNotReady() is empty while a snapshot is loading, want a reason")
 		}
 		close(loaded)
 		c.holdEverywhere(want)
@@ -128,7 +128,7 @@ func TestReplaceAfter_SparesANodeThatIsLoadingAtStartup(t *testing.T) {
 		c.awaitReason(0, "is starting")
 		<-started
 		if after := replicas(); !slices.Equal(before, after) {
-			t.Errorf("the replicas have moved from %v to %v", before, after)
+			t.Errorf("replica placement changed from %v to %v, want no change", before, after)
 		}
 	})
 }

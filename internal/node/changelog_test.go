@@ -35,14 +35,15 @@ func TestChangeLog_GetsANewBaseSnapshotAfterAGap(t *testing.T) {
 		st := n.status.Stats()
 		_, lacking := changelog.Reach(1, r.Spans(), nil)
 		if st.Node.Unusable["undo"] != 1 || len(lacking) != 1 || changelog.NewestSpans(r.Spans())[0].Last == 0 {
-			t.Errorf("the gap is not reported: %v, %v", st.Node.Unusable, r.Spans())
+			t.Errorf("Unusable = %v and Spans() = %v, want both to show the gap", st.Node.Unusable, r.Spans())
 		}
-		suite.Eventually(t, "there is a new base", func() bool { return n.status.Stats().Node.Unusable["undo"] == 0 })
+		suite.Eventually(t, "a new base snapshot makes undo usable again",
+			func() bool { return n.status.Stats().Node.Unusable["undo"] == 0 })
 		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("undo was away for %v", took)
+			t.Errorf("undo was unavailable for %v, want at most 5s", took)
 		}
 		if since := n.status.Stats().ChangeLog.Since; since.Before(began.Truncate(time.Millisecond)) {
-			t.Errorf("the change log claims to reach back to %v", since)
+			t.Errorf("ChangeLog.Since = %v, want no earlier than the start of the test, %v", since, began)
 		}
 	})
 }
@@ -55,7 +56,7 @@ func TestChangeLog_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 			c.settled(min(len(c.nodes), 3))
 		}
 		n := c.add(wal.Never)
-		suite.Eventually(t, "the node has a change log of each of its replicas, and of no other partition", func() bool {
+		suite.Eventually(t, "the node has a change log for exactly the partitions that it replicates", func() bool {
 			spans := changelog.NewestSpans(n.changeLog.Recorder().Inventory().Spans)
 			for _, p := range n.set.Present() {
 				if _, listed := spans[p.Number]; listed != (p.Mode() == partition.ModeRaft) {

@@ -32,7 +32,7 @@ func sessionAt(now int64, client int) command.Session {
 // take deletes key in the client session id and returns the result, which contains the old value.
 // The replicas store that reply in case the client retries.
 func (c *testCluster) take(key string, id command.Session) (r command.Result) {
-	suite.Eventually(c.t, "a leader answers", func() bool {
+	suite.Eventually(c.t, "a leader replies", func() bool {
 		n := c.leader(c.partitionOf(key))
 		o := newOutcome()
 		entry := command.AppendDelete(command.BeginSession(nil, id), []byte(key), returnOld)
@@ -70,22 +70,24 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 		c.put("small", strings.Repeat("j", 1000))
 		for client := range clients {
 			if r := c.take(strconv.Itoa(client), sessionAt(began, client)); len(r.Bytes) != job {
-				t.Fatalf("client %d: %v", client, r.Status)
+				t.Fatalf("client %d: take returned %d bytes and status %v, want %d bytes",
+					client, len(r.Bytes), r.Status, job)
 			}
 		}
-		suite.Eventually(t, "all nodes know that one is full", func() bool {
+		suite.Eventually(t, "the other nodes learn that node 0's reply budget is full", func() bool {
 			return c.nodes[1].peers.AnyHasFlag(peers.RepliesFull) && c.nodes[2].peers.AnyHasFlag(peers.RepliesFull)
 		})
 		used := small.Used()
 		refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))
 		if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*job || refused.Status != wire.Busy) {
-			t.Errorf("with %d bytes in the budget: %v", used, refused.Status)
+			t.Errorf("budget use = %d bytes and status = %v, want at least %d bytes and Busy",
+				used, refused.Status, clients*job)
 		}
 		if r := c.take("small", sessionAt(began, 9)); len(r.Bytes) != 1000 {
-			t.Errorf("a small reply: %v", r.Status)
+			t.Errorf("take(small) returned %d bytes and status %v, want 1000 bytes", len(r.Bytes), r.Status)
 		}
-		suite.Eventually(t, "idle partitions drop the replies of dead clients", func() bool { return small.Used() < limit/4 })
-		suite.Eventually(t, "the refused write is executed", func() bool {
+		suite.Eventually(t, "the replies of dead clients are discarded", func() bool { return small.Used() < limit/4 })
+		suite.Eventually(t, "a retry of the rejected write succeeds", func() bool {
 			return len(c.take(strconv.Itoa(clients), sessionAt(began, clients)).Bytes) == job
 		})
 	})
@@ -97,16 +99,16 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	n.set.Limiter.Clients.ChargeTo(budget.New(func() int64 { return 1 << 20 }))
 	mustPut(t, n, "k", strings.Repeat("j", 100<<10))
 	if n.set.Limiter.Clients.FreeReplies() {
-		t.Error("there is no reply to free")
+		t.Error("FreeReplies() = true with no stored replies, want false")
 	}
 	entry := command.BeginSession(nil, sessionAt(n.Now(), 1))
 	entry = command.AppendDelete(entry, []byte("k"), returnOld)
 	p := n.set.Partition([]byte("k"))
 	if _, err := n.set.Writer.Submit(p, n.Now(), entry, nil); err != nil || p.Clients.MustReclaim() {
-		t.Fatalf("Submit error = %v, want none, and enough space for the reply", err)
+		t.Fatalf("Submit() = %v, want nil and enough space for the reply", err)
 	}
 	if !n.set.Limiter.Clients.FreeReplies() || !p.Clients.MustReclaim() {
-		t.Error("the reply must give way to a request")
+		t.Error("with a large stored reply, want both FreeReplies() and MustReclaim() to be true")
 	}
 }
 
@@ -127,10 +129,11 @@ func TestSwapDatabases_IsExecutedOnceForASession(t *testing.T) {
 	}
 	err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, new(sessionAt(n.Now()-2*command.SessionLifetime.Milliseconds(), 2)))
 	if refusal, ok := errors.AsType[*wire.Error](err); !ok || refusal.Status != wire.SessionExpired {
-		t.Errorf("an expired session: %v", err)
+		t.Errorf("SwapDatabases with an expired session = %v, want SessionExpired", err)
 	}
 	if after[0] == before || after[1] != after[0] || contents(n) != after[0] {
-		t.Errorf("before: %q, after each attempt: %q, at the end: %q", before, after, contents(n))
+		t.Errorf("contents before = %q, after each attempt = %q, at the end = %q; want only the first "+
+			"attempt to change them", before, after, contents(n))
 	}
 }
 
@@ -150,7 +153,7 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 	p := n.set.Partition([]byte("k"))
 	submit(p, command.AppendDelete(command.BeginSession(nil, id), []byte("k"), returnOld))
 	if b.Used() < 150<<10 {
-		t.Fatalf("%d bytes are charged", b.Used())
+		t.Fatalf("budget use = %d bytes, want at least the 150 KiB of the stored reply", b.Used())
 	}
 	suite.Eventually(t, "the reply is freed", func() bool {
 		id.Acked = id.Seq

@@ -107,20 +107,20 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 		expiring("after", time.Minute)
 		for _, p := range n.set.Present() {
 			if s := p.Group().State().Timestamp; s != 0 && s < timestamp {
-				t.Errorf("%v: a timestamp went back by %d ms", policy, timestamp-s)
+				t.Errorf("%v: the log timestamp decreased by %d ms", policy, timestamp-s)
 			}
 		}
 		sweepAll(n)
 		closeNode(t, n)
 		n = open(t, clockedOptions(clock, disk, policy))
 		if n.Now() < timestamp {
-			t.Errorf("%v: after a restart the node's time lies %d ms before the log's", policy, timestamp-n.Now())
+			t.Errorf("%v: after a restart, Now() is %d ms behind the last log timestamp", policy, timestamp-n.Now())
 		}
 		clock.pass(59 * time.Second)
 		sweepAll(n)
 		for _, key := range []string{"before", "after"} {
 			if at, there := expiry(n, key); !there || at <= n.Now() {
-				t.Errorf("%v: %s is gone before its minute is over", policy, key)
+				t.Errorf("%v: key %q expired before its one-minute TTL", policy, key)
 			}
 		}
 		clock.pass(2 * time.Minute)
@@ -129,7 +129,7 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 		sweepAll(n)
 		for _, key := range []string{"before", "after"} {
 			if _, there := expiry(n, key); there {
-				t.Errorf("%v: %s is there two minutes after its time", policy, key)
+				t.Errorf("%v: key %q still exists two minutes after it expired", policy, key)
 			}
 		}
 		closeNode(t, n)
@@ -160,7 +160,7 @@ func TestClock_SetForwardExpiresOnlyKeysWithATimeToLive(t *testing.T) {
 	sweepAll(n)
 	for key, want := range map[string]bool{"minute": false, "day": true, "ever": true} {
 		if _, there := expiry(n, key); there != want {
-			t.Errorf("%s is there: %v", key, there)
+			t.Errorf("key %q exists = %v, want %v", key, there, want)
 		}
 	}
 	closeNode(t, n)
@@ -184,7 +184,8 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			is := func(when, key string, want bool) {
 				t.Helper()
 				if at, there := expiry(n, key); ((there && at > n.Now()) || (there && at == 0)) != want {
-					t.Errorf("%v, restart: %v: %s: %s is there: %v", policy, restart, when, key, !want)
+					t.Errorf("%v, restart=%v, %s: key %q is live = %v, want %v",
+						policy, restart, when, key, !want, want)
 				}
 			}
 			mustPut(t, n, "ever", "1")
@@ -201,8 +202,8 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			}
 			expiring("after", 10*time.Minute)
 			n.mustSync(t)
-			is("right again", "after", true)
-			is("right again", "ever", true)
+			is("after the correction", "after", true)
+			is("after the correction", "ever", true)
 			clock.pass(9 * time.Minute)
 			sweepAll(n)
 			n.mustSync(t)
@@ -247,6 +248,6 @@ func TestSweeper_ReleasesMemoryEvenIfNothingExpires(t *testing.T) {
 	}
 	sweepAll(n)
 	if now := n.set.Partitions()[0].Table.Stats().Mapped; now > full/2 {
-		t.Errorf("%d bytes are mapped after FLUSHALL, %d before", now, full)
+		t.Errorf("%d bytes are mapped after FLUSHALL, want at most half of the %d before", now, full)
 	}
 }

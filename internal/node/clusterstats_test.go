@@ -35,7 +35,7 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 		for _, n := range c.nodes {
 			n.loop.DoAndWait(func() { time.Sleep(time.Millisecond) })
 		}
-		suite.Eventually(t, "the figures add up", func() bool {
+		suite.Eventually(t, "the statistics of all nodes are consistent", func() bool {
 			sum := stats.Cluster{Reads: stats.Reads{ByLevel: map[string]uint64{}}}
 			for _, n := range c.nodes {
 				s := n.status.Stats().Cluster
@@ -88,15 +88,15 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		age, _ := left.gossip.ProofAge()
 		time.Sleep(time.Minute - age)
 		if why := left.status.Detached(); !strings.Contains(why, "for 1m0s") {
-			t.Errorf("out of touch for a minute: %q", why)
+			t.Errorf(`after a minute of isolation, Detached() = %q, want it to contain "for 1m0s"`, why)
 		}
-		suite.Eventually(t, "two of three nodes are missed", func() bool {
+		suite.Eventually(t, "all partitions are reported to have lost their majority", func() bool {
 			s := left.status.Stats().Cluster
 			return s.Partitions.WithoutMajority == len(left.set.Present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
 		})
 
 		c.start(1)
-		suite.Eventually(t, "there is contact again", func() bool { return left.status.Detached() == "" })
+		suite.Eventually(t, "the node is no longer detached", func() bool { return left.status.Detached() == "" })
 		suite.Eventually(t, "the node is removed", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
@@ -105,7 +105,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 			return err == nil
 		})
 		c.start(2)
-		suite.Eventually(t, "the removed node knows of its removal", func() bool {
+		suite.Eventually(t, "the removed node learns of its removal", func() bool {
 			return strings.Contains(c.nodes[2].status.Detached(), "removed")
 		})
 	})
@@ -146,7 +146,7 @@ func TestClusterStats_NodeWithoutReplicasIsNotStandaloneAfterARestart(t *testing
 		}
 		for _, p := range n.set.Present() {
 			if _, err := n.set.Reader.BeginRead(p, wire.Local, 0, nil); err == nil || n.set.Reader.Leads(p) || n.set.Reader.HasReplica(p) {
-				t.Fatalf("partition %d can be read: %v", p.Number, err)
+				t.Fatalf("partition %d: BeginRead() = %v, want an error, no leadership and no replica", p.Number, err)
 			}
 		}
 	})

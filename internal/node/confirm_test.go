@@ -23,13 +23,13 @@ func TestConfirm_SyncedWriteSurvivesAPowerCutUnderEveryPolicy(t *testing.T) {
 		c.put("key", "precious")
 		for i, n := range c.nodes {
 			if confirmed := n.set.Confirm(t.Context(), ring.AllSlots, true); len(confirmed) != 1 {
-				t.Fatalf("node %d confirms %+v, want its partition", i, confirmed)
+				t.Fatalf("node %d: Confirm() = %+v, want one partition", i, confirmed)
 			}
 			report, err := wal.Check(c.disks[i].CrashClone(nil), "data/log")
 			kept, _ := wal.Check(c.disks[i], "data/log")
 			if err != nil || report.Batches != kept.Batches {
-				t.Errorf("after a power cut, node %d has %d of %d batches, and the error %v",
-					i, report.Batches, kept.Batches, err)
+				t.Errorf("node %d: after a power failure, wal.Check() = %d log batches, %v; want %d, nil",
+					i, report.Batches, err, kept.Batches)
 			}
 		}
 	})
@@ -57,14 +57,15 @@ func TestConfirm_ClaimsNothingThatANodeLacks(t *testing.T) {
 		c.put("key", "value")
 		start := time.Now()
 		if confirmed := follower.set.Confirm(t.Context(), ring.AllSlots, true); len(confirmed) != 0 {
-			t.Errorf("after %v, a follower whose disk hangs confirms %+v", time.Since(start), confirmed)
+			t.Errorf("after %v, Confirm() on a follower with a hung disk = %+v, want no partitions",
+				time.Since(start), confirmed)
 		}
 		// A follower's acknowledgment does not prove that it has synced, so followers count only if
 		// sync is false.
 		for sync, want := range map[bool]uint8{false: 1, true: 0} {
 			confirmed := c.leader(0).set.Confirm(t.Context(), ring.AllSlots, sync)
 			if len(confirmed) != 1 || confirmed[0].Leader != 1 || confirmed[0].Replicas != want {
-				t.Errorf("with sync %v, the leader confirms %+v, want %d replicas", sync, confirmed, want)
+				t.Errorf("Confirm(sync=%v) on the leader = %+v, want 1 leader and %d replicas", sync, confirmed, want)
 			}
 		}
 	})

@@ -119,8 +119,8 @@ func (r *recovery) conversionOf(g *datadir.GroupRecovery, toRaft bool) (records 
 // ErrPendingTransaction is returned if a node is started in standalone mode while a cross-partition
 // transaction is unfinished. Only the transaction coordinator, which requires Raft mode, can finish
 // it.
-var ErrPendingTransaction = errors.New("the node stopped during a transaction across partitions: " +
-	"start it with its --peer-addr once more, and let it run for a few seconds")
+var ErrPendingTransaction = errors.New("the node stopped during a cross-partition transaction: start it " +
+	"once more with its --peer-addr, and let it run for a few seconds")
 
 // errHadPeers is returned if a node that has had peers is started in standalone mode. The other
 // nodes may still be running and relying on it.

@@ -38,12 +38,12 @@ func startsInBothModesWith(t *testing.T, disk *vfs.Mem, want string) {
 		n := open(t, modeOptions(t, disk.CrashClone(nil), raft))
 		for _, p := range n.set.Present() {
 			if err := n.set.Reader.AwaitRead(t.Context(), p); err != nil || p.IsStandalone() == raft {
-				t.Errorf("with a peer address: %v; partition %d has mode %d, and a read gets %v",
+				t.Errorf("raft=%v: partition %d has mode %d and AwaitRead() = %v, want the matching mode and nil",
 					raft, p.Number, p.Mode(), err)
 			}
 		}
 		if got := contents(n); got != want {
-			t.Errorf("with a peer address: %v; the node has\n%s\nwant\n%s", raft, got, want)
+			t.Errorf("raft=%v: node contains\n%s\nwant\n%s", raft, got, want)
 		}
 		closeNode(t, n)
 	}
@@ -95,7 +95,7 @@ func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
 			mustPut(t, n, "key", "value")
 			p := n.set.Partition([]byte("key"))
 			if got := p.Lineage().At(last + 1); start > 0 && got != n.timeline {
-				t.Errorf("start %d: entry %d is on timeline %v, want %v", start, last+1, got, n.timeline)
+				t.Errorf("startup %d: entry %d is on timeline %v, want %v", start, last+1, got, n.timeline)
 			}
 			last = p.State().Index
 			closeNode(t, n)
@@ -121,7 +121,7 @@ func TestConvert_PeersGetSideloadedValuesOfTheStandaloneNode(t *testing.T) {
 		// The list is stored only in the log of partition 2. That partition must not become
 		// movable, so the conversion has to fail while the list's file cannot be written.
 		if err := loadError(t, c.opts[0]); !errors.Is(err, syscall.EIO) {
-			t.Errorf("a conversion that cannot write the list's file returns %v, want the disk's error", err)
+			t.Errorf("Load() with an unwritable sideload file = %v, want EIO", err)
 		}
 		c.hooks[0].clear()
 		c.start(0)
@@ -154,7 +154,7 @@ func TestConvert_NodeThatHadPeersDoesNotStartStandalone(t *testing.T) {
 		for i := range c.nodes {
 			c.stop(i)
 			if err := loadError(t, modeOptions(t, c.disks[i], false)); err != errHadPeers {
-				t.Errorf("node %d without a peer address: %v, want %v", i, err, errHadPeers)
+				t.Errorf("node %d: startup without a peer address returned %v, want %v", i, err, errHadPeers)
 			}
 		}
 	})
@@ -178,18 +178,18 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 		}
 		err := n.set.Writer.Participate(p, prepare, nil, func(_ txn.Answer, err error) { prepared <- err })
 		if err != nil || <-prepared != nil || p.Locks() == nil {
-			t.Fatalf("the transaction is not pending: %v", err)
+			t.Fatalf("Participate() = %v, want nil and a prepared transaction that holds locks", err)
 		}
 		crashed := disk.CrashClone(nil)
 		closeNode(t, n)
 		if err := loadError(t, modeOptions(t, crashed, false)); !errors.Is(err, ErrPendingTransaction) {
-			t.Fatalf("a standalone start returns %v, want %v", err, ErrPendingTransaction)
+			t.Fatalf("standalone startup returned %v, want %v", err, ErrPendingTransaction)
 		}
 
 		// Start with a peer address, as the error message advises.
 		n = open(t, modeOptions(t, crashed, true))
 		p = n.set.Partitions()[0]
-		suite.Eventually(t, "the transaction ends", func() bool {
+		suite.Eventually(t, "the transaction is resolved", func() bool {
 			return n.set.Reader.AwaitRead(t.Context(), p) == nil && p.Locks() == nil
 		})
 		closeNode(t, n)
@@ -201,10 +201,10 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 // Raft groups.
 func TestRepair_WorksOnALoneNodeWithAPeerAddress(t *testing.T) {
 	for name, harm := range map[string]func(t *testing.T, disk vfs.FS){
-		"a damaged log": func(t *testing.T, disk vfs.FS) {
+		"corrupt log": func(t *testing.T, disk vfs.FS) {
 			overwrite(t, disk, files(t, disk, "log", ".wal")[0], 4200, []byte(strings.Repeat("damage", 1000)))
 		},
-		"no log": func(t *testing.T, disk vfs.FS) {
+		"missing log": func(t *testing.T, disk vfs.FS) {
 			for _, path := range files(t, disk, "log", ".wal") {
 				_ = disk.Remove(path)
 			}
@@ -222,10 +222,10 @@ func TestRepair_WorksOnALoneNodeWithAPeerAddress(t *testing.T) {
 			closeNode(t, n)
 			harm(t, disk)
 			if err := loadError(t, modeOptions(t, disk, true)); err == nil {
-				t.Fatal("the node starts without a repair")
+				t.Fatal("startup succeeded before the repair, want an error")
 			}
 			if report, err := datadir.Repair(disk, "data", datadir.Options{Apply: true}); err != nil {
-				t.Fatalf("repair: %v, %+v", err, report)
+				t.Fatalf("Repair failed: %v; report: %+v", err, report)
 			}
 			startsInBothModesWith(t, disk, saved)
 		})

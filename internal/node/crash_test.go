@@ -69,7 +69,7 @@ func powerCuts(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 	mem := vfs.NewMem()
 	c := &crasher{mem: mem, rng: mathrand.New(mathrand.NewSource(int64(seed))), every: 12}
 	o := smallOptions(vfs.Inject(mem, c.hook), policy)
-	o.OnFatal = func(err error) { t.Errorf("seed %d: %v", seed, err) }
+	o.OnFatal = func(err error) { t.Errorf("seed %d: OnFatal called with %v", seed, err) }
 	n := open(t, o)
 	// Crashes begin only now that the data directory exists.
 	c.enabled = true
@@ -85,7 +85,7 @@ func powerCuts(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 		c.submitted = len(states) - 1
 		c.mu.Unlock()
 		if err := write(t, n, m); err != nil {
-			t.Fatalf("seed %d, step %d: %v", seed, step, err)
+			t.Fatalf("seed %d, step %d: write failed: %v", seed, step, err)
 		}
 		if step%97 == 96 {
 			snapshotNow(t, n)
@@ -102,10 +102,10 @@ func powerCuts(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 		}
 	}
 	if err := n.Close(); err != nil {
-		t.Fatalf("seed %d: close: %v", seed, err)
+		t.Fatalf("seed %d: Close failed: %v", seed, err)
 	}
 	if len(c.crashes) < 20 {
-		t.Fatalf("seed %d: only %d crashes: the workload reaches too few boundaries", seed, len(c.crashes))
+		t.Fatalf("seed %d: the workload produced %d crash points, want at least 20", seed, len(c.crashes))
 	}
 	for i, crash := range c.crashes {
 		checkCrash(t, policy, seed, i, crash, states, texts)
@@ -122,14 +122,15 @@ func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash
 		n := open(t, smallOptions(c.disk, policy))
 		got := contents(n)
 		if err := n.Close(); err != nil {
-			t.Fatalf("seed %d, crash %d: close: %v", seed, i, err)
+			t.Fatalf("seed %d, crash %d: Close failed: %v", seed, i, err)
 		}
 		if start == 0 {
 			first = got
 			continue
 		}
 		if got != first {
-			t.Fatalf("seed %d, crash %d before %v: a second start finds something else:\n%s\nfirst:\n%s", seed, i, c.at, got, first)
+			t.Fatalf("seed %d, crash %d before %v: the second startup recovered\n"+
+				"%s\nwant the same as the first:\n%s", seed, i, c.at, got, first)
 		}
 	}
 	for s := c.to; s >= c.from; s-- {
@@ -137,7 +138,8 @@ func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash
 			return
 		}
 	}
-	t.Fatalf("seed %d, crash %d before %v: found\n%s\nwhich is none of the %d states allowed; the newest acknowledged is\n%s\n(last write: %s)",
+	t.Fatalf("seed %d, crash %d before %v: recovered\n"+
+		"%s\nwant one of %d allowed states; the last acknowledged state is\n%s\n(last write: %s)",
 		seed, i, c.at, first, c.to-c.from+1, states[c.from], texts[c.to])
 }
 
@@ -152,7 +154,7 @@ func TestCrash_WritesContinueAfterACrash(t *testing.T) {
 	for round := range 12 {
 		n := open(t, smallOptions(disk, wal.Always))
 		if got := contents(n); got != canonical(model) {
-			t.Fatalf("seed %d, round %d: found\n%s\nwant\n%s", seed, round, got, canonical(model))
+			t.Fatalf("seed %d, round %d: recovered\n%s\nwant\n%s", seed, round, got, canonical(model))
 		}
 		for range 50 {
 			m := randomMutation(rng, n)

@@ -83,15 +83,17 @@ func TestDamage_FlippedBitInTheLogIsRefusedAndNamed(t *testing.T) {
 		for range 2 {
 			err := refused(t, bad)
 			if !errors.Is(err, wal.ErrCorrupt) || !strings.Contains(err.Error(), segment) || !strings.Contains(err.Error(), "vega-server check") {
-				t.Fatalf("offset %d: %v", at, err)
+				t.Fatalf("offset %d: startup returned %v, want ErrCorrupt naming the segment and "+
+					"the check command", at, err)
 			}
 		}
 		if !bytes.Equal(readFile(t, bad, segment), damaged) {
-			t.Fatalf("offset %d: the refused start has changed the log", at)
+			t.Fatalf("offset %d: the failed startup modified the log", at)
 		}
 		report, err := datadir.Check(bad, "data")
 		if err != nil || report.Verdict != datadir.Damaged || !strings.Contains(strings.Join(report.Lines(), "\n"), segment) {
-			t.Fatalf("offset %d: check: %v, %v", at, err, report.Lines())
+			t.Fatalf("offset %d: Check() = %v, %v; want a report of corruption in %s",
+				at, report.Lines(), err, segment)
 		}
 	}
 }
@@ -116,13 +118,13 @@ func TestDamage_BlockInTheWrongPlaceIsNoticed(t *testing.T) {
 	twice := disk.CrashClone(nil)
 	overwrite(t, twice, segment, int64(b2), marks[1][b1:min(e1, b1+e2-b2)])
 	if err := refused(t, twice); !errors.Is(err, wal.ErrCorrupt) {
-		t.Errorf("a batch written twice: %v", err)
+		t.Errorf("startup with a duplicated log batch returned %v, want ErrCorrupt", err)
 	}
 	swapped := disk.CrashClone(nil)
 	logs := files(t, disk, "log", ".wal")
 	overwrite(t, swapped, logs[1], 0, readFile(t, disk, logs[0]))
 	if err := refused(t, swapped); !errors.Is(err, wal.ErrCorrupt) {
-		t.Errorf("a segment in another's place: %v", err)
+		t.Errorf("startup with a duplicated segment returned %v, want ErrCorrupt", err)
 	}
 }
 
@@ -144,12 +146,12 @@ func TestDamage_AnyOneSnapshotMayBeDamaged(t *testing.T) {
 			damage(t, bad, path)
 			holds(t, bad, wal.Always, canonical(model))
 			if aside := files(t, bad, "snapshots", ".bad"); len(aside) == 0 && isNewest(t, disk, path) {
-				t.Errorf("%s is damaged and was not set aside", path)
+				t.Errorf("corrupt snapshot %s was not renamed to *.bad", path)
 			}
 		}
 	}
 	if n.log.Stats().TruncatedSegments == 0 {
-		t.Error("the log was never shortened: the test proves nothing")
+		t.Error("test setup: the log was never truncated")
 	}
 	closeNode(t, n)
 }
@@ -188,10 +190,11 @@ func TestDamage_FirstBlocksOfTheOnlySnapshotAreDiscarded(t *testing.T) {
 	n = open(t, options)
 	defer closeNode(t, n)
 	if len(files(t, disk, "snapshots", ".bad")) == 0 {
-		t.Fatal("no snapshot was set aside: the test proves nothing")
+		t.Fatal("test setup: no snapshot was renamed to *.bad")
 	}
 	if got := contents(n); got != want {
-		t.Errorf("the data differs; %d of %d counters are 2", strings.Count(got, "=2\n"), counters)
+		t.Errorf("recovered data differs from the original; %d of %d counters are 2, want all to be 1",
+			strings.Count(got, "=2\n"), counters)
 	}
 }
 
@@ -226,11 +229,11 @@ func TestDamage_WithoutAnyGoodSnapshotTheNodeRefusesToStart(t *testing.T) {
 	for range 3 {
 		err := refused(t, disk)
 		if !errors.Is(err, raftgroup.ErrGap) || !strings.Contains(err.Error(), "group ") || !strings.Contains(err.Error(), "vega-server check") {
-			t.Fatalf("the node refuses with: %v", err)
+			t.Fatalf("startup returned %v, want ErrGap naming the group and the check command", err)
 		}
 	}
 	if got := len(files(t, disk, "snapshots", ".bad")); got == 0 {
-		t.Error("the damaged snapshots are gone: they are evidence and are to be kept")
+		t.Error("found no *.bad files, want the corrupt snapshots to be kept for diagnosis")
 	}
 }
 
@@ -259,7 +262,8 @@ func TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
 	}
 	c.mu.Unlock()
 	if !armed || len(crashes) < 20 {
-		t.Fatalf("the round has %d boundaries, truncates: %v", len(crashes), armed)
+		t.Fatalf("test setup: crash points = %d and log truncated = %v, want at least 20 and true",
+			len(crashes), armed)
 	}
 	closeNode(t, n)
 	for _, crashed := range crashes {
@@ -332,7 +336,7 @@ func TestDamage_EntryFromTheFutureIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := refused(t, clone); !strings.Contains(err.Error(), "index 2") && !strings.Contains(err.Error(), "entry 2") {
-			t.Errorf("a start with the entry %q failed with %v, want an error that names index 2", payload, err)
+			t.Errorf("startup with the entry %q failed with %v, want an error that names index 2", payload, err)
 		}
 	}
 	closeNode(t, n)

@@ -73,11 +73,11 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 				t.Errorf("step %d: compression is %s and the copy is %q, want %+v", i, n.Compression(), kept, step)
 			}
 			if got := n.dictionaryProblem; !strings.Contains(got, step.problem) || (got == "") != (step.problem == "") {
-				t.Errorf("step %d: the problem is %q, want %q", i, got, step.problem)
+				t.Errorf("step %d: dictionaryProblem = %q, want it to contain %q", i, got, step.problem)
 			}
 		}
 		if names, _ := disk.List("data"); strings.Contains(strings.Join(names, " "), "DICTIONARY") {
-			t.Errorf("without the setting, the directory has %v, want no dictionary", names)
+			t.Errorf("with no dictionary configured, the data directory contains %v, want no DICTIONARY file", names)
 		}
 
 		o.DictionaryFile = "a"
@@ -86,7 +86,7 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 		o.DictionaryFile = "b"
 		closeNode(t, open(t, o))
 		if d, err := compression.ReadDictionary(disk, dictionaryCopyPath); err == nil && d.ID() == ids["a"] {
-			t.Error("the old copy has survived on a full disk")
+			t.Error("the copy still holds dictionary a after switching to b on a full disk, want it removed")
 		}
 	})
 }
@@ -118,7 +118,9 @@ func TestDictionary_IsKeptIfTheDataDoesNotFitWithoutIt(t *testing.T) {
 		n = open(t, o)
 		defer closeNode(t, n)
 		if got := lengths(n)[firstBacklog]; got != backlogBytes/jobBytes || n.dictionary.ID() != ids["a"] {
-			t.Errorf("after following the advice, compression is %s and the list has %d jobs", n.Compression(), got)
+			t.Errorf("after restarting with the copy, compression is %s and the list has %d jobs; want "+
+				"dictionary a and %d jobs",
+				n.Compression(), got, backlogBytes/jobBytes)
 		}
 	})
 }

@@ -91,22 +91,23 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 	})
 	pos, _ := submit(n, "after", "never acknowledged as durable")
 	if err := n.syncIfOnDisk(t.Context()); !errors.Is(err, syscall.EIO) {
-		t.Errorf("sync: %v", err)
+		t.Errorf("sync returned %v, want EIO", err)
 	}
 	if err := <-fatal; !errors.Is(err, syscall.EIO) {
-		t.Errorf("OnFatal got %v, want EIO", err)
+		t.Errorf("OnFatal was called with %v, want EIO", err)
 	}
 	if _, err := submit(n, "later", "refused"); !errors.Is(err, syscall.EIO) {
-		t.Errorf("a write after the failure: %v", err)
+		t.Errorf("write after the failed fsync returned %v, want EIO", err)
 	}
 	if err := n.snapshots.Write(t.Context()); err == nil {
-		t.Error("a snapshot after the failure succeeded")
+		t.Error("writing snapshots after the failed fsync succeeded, want an error")
 	}
 	if err := n.Close(); !errors.Is(err, syscall.EIO) {
-		t.Errorf("close: %v", err)
+		t.Errorf("Close() = %v, want EIO", err)
 	}
 	if (policy == wal.Always && n.set.Log.Safe(pos)) || len(fatal) > 0 {
-		t.Errorf("acknowledged: %v, %d further reports", n.set.Log.Safe(pos), len(fatal))
+		t.Errorf("Safe() = %v with %d more OnFatal calls, want no more calls and, with the policy always, false",
+			n.set.Log.Safe(pos), len(fatal))
 	}
 	holds(t, disk.CrashClone(nil), policy, want)
 }
@@ -126,10 +127,10 @@ func TestDisk_FailedWriteIsNotSettled(t *testing.T) {
 		return nil
 	})
 	if _, err := submit(n, "key", "value"); !errors.Is(err, syscall.EIO) || reports.Load() != 1 {
-		t.Errorf("settled with %v, %d reports", err, reports.Load())
+		t.Errorf("submit() = %v with %d OnFatal calls, want EIO and 1 call", err, reports.Load())
 	}
 	if err := n.Close(); !errors.Is(err, syscall.EIO) {
-		t.Errorf("close: %v", err)
+		t.Errorf("Close() = %v, want EIO", err)
 	}
 }
 
@@ -144,7 +145,7 @@ func TestDisk_FullDiskRefusesWritesAndRecovers(t *testing.T) {
 func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 	disk := vfs.NewMem()
 	o := smallOptions(disk, policy)
-	o.OnFatal = func(err error) { t.Errorf("fatal: %v", err) }
+	o.OnFatal = func(err error) { t.Errorf("OnFatal called with %v", err) }
 	n := open(t, o)
 	mustPut(t, n, "first", "value")
 	synctest.Wait() // wait for the spare segments
@@ -159,22 +160,22 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 		m.model(model)
 	}
 	if !errors.Is(err, wal.ErrNoSpace) {
-		t.Fatalf("a full disk refuses with %v", err)
+		t.Fatalf("write on a full disk returned %v, want ErrNoSpace", err)
 	}
 	if got := contents(n); got != canonical(model) {
-		t.Error("reads find something else on the full disk")
+		t.Errorf("on a full disk, node contains\n%s\nwant\n%s", got, canonical(model))
 	}
 	if err := n.snapshots.Write(t.Context()); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("a snapshot on the full disk: %v", err)
+		t.Errorf("writing snapshots on a full disk returned %v, want ENOSPC", err)
 	}
 	for range 3 {
 		closeNode(t, n)
 		n = open(t, o)
 		if got := contents(n); got != canonical(model) {
-			t.Error("a start on the full disk finds something else")
+			t.Errorf("after a restart on a full disk, node contains\n%s\nwant\n%s", got, canonical(model))
 		}
 		if err := write(t, n, put(n, "refused", strings.Repeat("x", 7000), command.PutOp{})); !errors.Is(err, wal.ErrNoSpace) {
-			t.Errorf("after a start on the full disk: %v", err)
+			t.Errorf("write after a restart on a full disk returned %v, want ErrNoSpace", err)
 		}
 	}
 	disk.SetLimit(math.MaxInt64)
@@ -184,7 +185,7 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 		}
 		select {
 		case <-deadline:
-			t.Fatalf("a minute after space returned: %v", err)
+			t.Fatalf("writes still fail a minute after space became available: %v", err)
 		case <-time.After(50 * time.Millisecond): // simulated time
 		}
 	}
@@ -201,7 +202,7 @@ func TestDisk_NewNodeReportsAFullDisk(t *testing.T) {
 	disk.SetLimit(1000)
 	if err := refused(t, disk); (!errors.Is(err, wal.ErrNoSpace) && !errors.Is(err, syscall.ENOSPC)) ||
 		!strings.Contains(err.Error(), "space") {
-		t.Errorf("refused with: %v", err)
+		t.Errorf("startup returned %v, want an out-of-space error", err)
 	}
 	disk.SetLimit(math.MaxInt64)
 	holds(t, disk, wal.Always, "")
@@ -238,21 +239,21 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 						return nil
 					})
 					if err := n.snapshots.Write(t.Context()); !errors.Is(err, fault) {
-						t.Errorf("the round ends with %v", err)
+						t.Errorf("snapshots.Write() = %v, want %v", err, fault)
 					}
 					if st := n.snapshots.Status(); st.Failed != 1 || st.LastError == "" || st.Running {
-						t.Errorf("status %+v", st)
+						t.Errorf("Status() = %+v, want one failure, its error, and no round running", st)
 					}
 					fill(t, n, rng, 10, model)
 					if got := contents(n); got != canonical(model) {
-						t.Error("reads find something else after the failure")
+						t.Errorf("after the failed round, node contains\n%s\nwant\n%s", got, canonical(model))
 					}
 					holds(t, disk.CrashClone(nil), wal.Always, canonical(model))
 					s.clear()
 					snapshotNow(t, n)
 					if left := files(t, disk, "snapshots", ".tmp"); len(left) > 1 ||
 						(len(left) == 1 && kind != vfs.OpRemove) {
-						t.Errorf("unfinished files stay: %v", left)
+						t.Errorf("temporary files remain after a successful round: %v", left)
 					}
 					closeNode(t, n)
 					holds(t, disk, wal.Always, canonical(model))
@@ -298,20 +299,21 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 		}
 	}
 	if len(refusals) == 0 {
-		t.Error("no write was refused")
+		t.Error("all writes were accepted on a stalled disk, want some to be rejected")
 	}
 	// Either the queue is full or the next segment is waiting for the disk. Both errors name the
 	// relevant setting.
 	for err := range refusals {
 		if status, text, _ := partition.StatusOf(err); status != wire.Busy || !strings.Contains(text, "log-") {
-			t.Errorf("refused with %v: %s", status, text)
+			t.Errorf("write was rejected with %v (%s), want Busy and the name of a log setting", status, text)
 		}
 	}
 	if waits := n.log.Stats().QueueBytes; waits > n.opts.LogQueueBytes {
-		t.Errorf("%d bytes wait for the disk, the bound is %d", waits, n.opts.LogQueueBytes)
+		t.Errorf("QueueBytes = %d, want at most %d", waits, n.opts.LogQueueBytes)
 	}
 	if n.set.Log.Safe(first) || n.set.Log.Safe(dependsOn(n, "key")) || !n.set.Log.Safe(dependsOn(n, "other")) {
-		t.Error("a write is acknowledged or seen while its fsync hangs, or another key is not")
+		t.Error("while the fsync hangs, want the write and reads of its key to be unsafe, and reads of " +
+			"another key to be safe")
 	}
 	holds(t, disk.CrashClone(nil), wal.Always, before)
 	s.clear()
@@ -367,13 +369,14 @@ func TestDisk_WritesQueuedBehindAnFsyncAreNotAcknowledgedWithIt(t *testing.T) {
 		hanging = <-syncs
 		synctest.Wait()
 		if !n.set.Log.Safe(first) || n.set.Log.Safe(second) || n.set.Log.Safe(dependsOn(n, "key")) {
-			t.Errorf("acknowledged: first %v, second %v, a read of it %v", n.set.Log.Safe(first), n.set.Log.Safe(second), n.set.Log.Safe(dependsOn(n, "key")))
+			t.Errorf("Safe(first) = %v, Safe(second) = %v, Safe(read of second) = %v; want true, false, false",
+				n.set.Log.Safe(first), n.set.Log.Safe(second), n.set.Log.Safe(dependsOn(n, "key")))
 		}
 		s.clear()
 		close(hanging)
 		synctest.Wait()
 		if !n.set.Log.Safe(second) {
-			t.Error("the second write is never acknowledged")
+			t.Error("Safe(second) = false after the second fsync, want true")
 		}
 		closeNode(t, n)
 	})
@@ -404,10 +407,10 @@ func TestDisk_OverloadIsRefusedAndTheNodeRecovers(t *testing.T) {
 				case errors.Is(err, wal.ErrBusy):
 					busy.Add(1)
 				default:
-					t.Errorf("refused with %v", err)
+					t.Errorf("submit() = %v, want nil or ErrBusy", err)
 				}
 				if waits := n.log.Stats().QueueBytes; waits > n.opts.LogQueueBytes {
-					t.Errorf("%d bytes wait", waits)
+					t.Errorf("QueueBytes = %d, want at most %d", waits, n.opts.LogQueueBytes)
 				}
 			}
 		})
@@ -418,15 +421,15 @@ func TestDisk_OverloadIsRefusedAndTheNodeRecovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if busy.Load() == 0 {
-		t.Error("nothing was refused: the load is too small to prove anything")
+		t.Error("test setup: the load was too low to cause any ErrBusy")
 	}
 	if got := n.Keys(); got != int64(accepted.Load()) {
-		t.Errorf("%d keys, %d were acknowledged", got, accepted.Load())
+		t.Errorf("Keys() = %d, want %d, the number of accepted writes", got, accepted.Load())
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := n.Keyspace().Flush(ctx, database.All, nil); err != nil || n.Keys() != 0 {
-		t.Errorf("after the load: %v, %d keys", err, n.Keys())
+		t.Errorf("after the overload, Flush() = %v and Keys() = %d, want nil and 0", err, n.Keys())
 	}
 	closeNode(t, n)
 }
@@ -440,10 +443,10 @@ func TestDisk_WriteTooLargeForTheLogIsRefusedWithoutATrace(t *testing.T) {
 		p := n.set.Partition([]byte("key"))
 		last := p.Group().Last()
 		if _, err := submit(n, "key", strings.Repeat("x", 9<<10)); !errors.Is(err, wal.ErrTooLarge) {
-			t.Errorf("%v: a record above the limit: %v", policy, err)
+			t.Errorf("%v: oversized write returned %v, want ErrTooLarge", policy, err)
 		}
 		if p.Group().Last() != last {
-			t.Errorf("%v: a refused write took an index", policy)
+			t.Errorf("%v: the rejected write consumed a log index", policy)
 		}
 		// A write just below the limit is accepted.
 		mustPut(t, n, "key", strings.Repeat("y", 8000))

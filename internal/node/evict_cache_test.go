@@ -86,7 +86,7 @@ func (c *cacheNodes) write(key string, commands ...string) {
 	suite.Eventually(c.t, "a write succeeds", func() bool {
 		err := c.try(key, entry)
 		if errors.Is(err, memory.ErrLimit) {
-			c.t.Fatalf("the write of %s is refused", key)
+			c.t.Fatalf("write of %s returned ErrLimit, want eviction to free memory for it", key)
 		}
 		return err == nil
 	})
@@ -124,7 +124,8 @@ func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
 		}
 		if data := n.set.Limiter.Usage.Data(); (evicted > 0 && data < cacheLimit/10*9) ||
 			data > cacheLimit*5/4 {
-			c.t.Fatalf("after %d writes and %d evictions, the cache has %d bytes", i, evicted, data)
+			c.t.Fatalf("after %d writes and %d evictions, Data() = %d, want 0.9 to 1.25 times the limit",
+				i, evicted, data)
 		}
 	}
 }
@@ -140,7 +141,7 @@ func TestEviction_KeepsTheCacheFullWithEveryTypeAndPolicy(t *testing.T) {
 				c.churn(c.all[0], kind, kind, 400)
 			}
 			if evicted := c.all[0].status.Stats().Node.Evicted; evicted < 1000 {
-				t.Errorf("%d keys were evicted", evicted)
+				t.Errorf("Evicted = %d, want at least 1000", evicted)
 			}
 		})
 	}
@@ -154,7 +155,7 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	defer image.Close()
 	c.churn(n, "hset", "new", 100)
 	if keys := n.Keys(); keys < cacheLimit/7000 {
-		t.Errorf("%d keys are left", keys)
+		t.Errorf("Keys() = %d, want at least %d", keys, cacheLimit/7000)
 	}
 	c.churn(n, "hset", "newer", 800)
 	// The cache is so small that a single view would stay within the memory allowance, so open a
@@ -167,10 +168,10 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	for i := 0; !errors.Is(err, wal.ErrBusy) || n.set.Limiter.Usage.Used() < 2*cacheLimit; i++ {
 		key := fmt.Sprint("more", i)
 		if err = c.try(key, callEntry(t, fmt.Sprintf("rpush %s %06000d", key, 0))); errors.Is(err, memory.ErrLimit) {
-			t.Fatal("a write is refused")
+			t.Fatal("write returned ErrLimit, want success or ErrBusy")
 		}
 		if used := n.set.Limiter.Usage.Used(); used > cacheLimit+7<<20 {
-			t.Fatalf("%d bytes are in use", used)
+			t.Fatalf("Used() = %d, want at most 7 MiB above the limit", used)
 		}
 	}
 	for some := image.Next(nil); len(some) > 0; some = image.Next(some) {
@@ -184,11 +185,11 @@ func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
 		c.churn(c.all[0], "hset", "old", 800)
 		cluster.split(0, 4)
 		cluster.divided(0, 4)
-		suite.Eventually(t, "a split evicts nothing", func() bool { return c.all[0].set.Limiter.Usage.Data() > cacheLimit/100*95 })
+		suite.Eventually(t, "the cache stays full", func() bool { return c.all[0].set.Limiter.Usage.Data() > cacheLimit/100*95 })
 		c.churn(c.all[0], "hset", "new", 100)
 		for i := range 100 {
 			if !c.has(fmt.Sprint("new", i)) {
-				t.Errorf("new key %d was evicted", i)
+				t.Errorf("key new%d was evicted, want only old keys to be evicted", i)
 			}
 		}
 	})
@@ -239,7 +240,7 @@ func TestEviction_TakesTheLeastRecentlyUsedKeys(t *testing.T) {
 		// The victims come from a random sample, so a few of the oldest keys can survive.
 		const maxSurvivors = 20
 		if len(wrong) > maxSurvivors || (want.exist && len(wrong) > 0) {
-			t.Errorf("%v exist: %v", wrong, !want.exist)
+			t.Errorf("keys %v: exist = %v, want %v", wrong, !want.exist, want.exist)
 		}
 	}
 }
@@ -249,12 +250,12 @@ func TestEviction_RefusesAValueThatWouldEmptyTheCache(t *testing.T) {
 	c.churn(c.all[0], "set", "key", 700)
 	huge := command.AppendPut(command.Begin(nil), []byte("huge"), make([]byte, cacheLimit), command.PutOp{})
 	var err error
-	suite.Eventually(t, "the write does not wait", func() bool {
+	suite.Eventually(t, "the write no longer returns ErrBusy", func() bool {
 		err = c.try("huge", huge)
 		return !errors.Is(err, wal.ErrBusy)
 	})
 	if !errors.Is(err, memory.ErrLimit) {
-		t.Errorf("a value of the size of the limit: %v", err)
+		t.Errorf("writing a value as large as the limit returned %v, want ErrLimit", err)
 	}
 }
 
@@ -279,7 +280,8 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 				<-o.done
 			}
 			if data := n.set.Limiter.Usage.Data(); data > cacheLimit*5/4 {
-				t.Fatalf("%d times %q: %d bytes of data", len(outcomes), format, data)
+				t.Fatalf("after %d writes of %q, Data() = %d, want at most 1.25 times the limit",
+					len(outcomes), format, data)
 			}
 			for i := range 100 {
 				suite.Eventually(t, "a copy is deleted", func() bool {
@@ -289,7 +291,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 					return err == nil && <-o.done == nil
 				})
 			}
-			suite.Eventually(t, "the reservations end", func() bool { return !n.set.Partition([]byte("a")).HasReservations() })
+			suite.Eventually(t, "all reservations are freed", func() bool { return !n.set.Partition([]byte("a")).HasReservations() })
 		}
 	})
 }

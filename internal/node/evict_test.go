@@ -21,7 +21,7 @@ import (
 
 // putWithRetry writes a value and, like a client session, retries while the node is busy.
 func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
-	suite.Eventually(t, "the node takes a write", func() bool {
+	suite.Eventually(t, "the node is no longer busy", func() bool {
 		_, err = n.set.Writer.Submit(n.set.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil)
 		return !errors.Is(err, wal.ErrBusy)
 	})
@@ -53,17 +53,18 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	for i := range 100_000 { // about five times the capacity
 		put(fmt.Sprintf("key:%d", i))
 		if i%100 == 0 && !read("popular") {
-			t.Fatalf("a key that is read all the time was evicted after %d writes", i)
+			t.Fatalf("the frequently read key was evicted after %d writes", i)
 		}
 	}
 	if s := n.status.Stats(); s.Node.Evicted < 50_000 || s.Node.Keys < 5000 {
-		t.Errorf("%d keys evicted, %d left in %d bytes", s.Node.Evicted, s.Node.Keys, s.Memory.UsedBytes)
+		t.Errorf("Evicted = %d and Keys = %d (%d bytes used), want at least 50000 and 5000",
+			s.Node.Evicted, s.Node.Keys, s.Memory.UsedBytes)
 	}
 	// No key has a TTL, so this policy cannot evict anything.
 	n.set.Limiter.Evictor.SetEviction("volatile-lru")
 	for i := 0; !n.set.Limiter.Refuses(); i++ {
 		if i > 100_000 {
-			t.Fatal("writes are not refused at the limit")
+			t.Fatal("writes are still accepted after 100000 keys, want them to be rejected at the limit")
 		}
 		key := fmt.Appendf(nil, "more:%d", i)
 		if err := putPatiently(t, n, key, value); err != nil {
@@ -81,7 +82,8 @@ func TestEviction_IsAsFastAsWrites(t *testing.T) {
 		value := make([]byte, size)
 		for i := range 20_000 << 10 / size {
 			if n.set.Limiter.Refuses() {
-				t.Fatalf("values of %d bytes: write %d is refused with %d bytes in use", size, i, n.set.Limiter.Usage.Used())
+				t.Fatalf("value size %d: write %d was rejected with %d bytes in use, want eviction to keep up",
+					size, i, n.set.Limiter.Usage.Used())
 			}
 			key := fmt.Appendf(nil, "k%d", i)
 			if err := putPatiently(t, n, key, value); err != nil {
@@ -112,7 +114,7 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 		time.Sleep(300 * time.Millisecond)
 		for _, n := range c.nodes[:2] {
 			if s := n.status.Stats(); s.Node.Evicted > 0 {
-				t.Errorf("%d keys were evicted", s.Node.Evicted)
+				t.Errorf("Evicted = %d, want 0", s.Node.Evicted)
 			}
 		}
 	})
@@ -150,6 +152,6 @@ func TestEviction_EvictedKeysHaveTheirOwnEvent(t *testing.T) {
 	seen.mu.Lock()
 	defer seen.mu.Unlock()
 	if seen.events["$set"] != 500 || seen.events["nnew"] != 500 || seen.events["eevicted"] == 0 || len(seen.events) != 3 {
-		t.Errorf("the events are %v, want only 500 set, 500 new and some evicted", seen.events)
+		t.Errorf("events = %v, want only 500 set, 500 new and some evicted", seen.events)
 	}
 }

@@ -38,11 +38,11 @@ func open(t testing.TB, o Options) *Node {
 	t.Helper()
 	n, err := Open(o)
 	if err != nil {
-		t.Fatalf("open: %v", err)
+		t.Fatalf("Open failed: %v", err)
 	}
 	if err := n.Load(t.Context()); err != nil {
 		n.Close()
-		t.Fatalf("load: %v", err)
+		t.Fatalf("Load failed: %v", err)
 	}
 	return n
 }
@@ -179,7 +179,7 @@ func snapshotNow(t testing.TB, n *Node) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := n.snapshots.Write(ctx); err != nil {
-		t.Fatalf("snapshot: %v", err)
+		t.Fatalf("writing snapshots failed: %v", err)
 	}
 }
 
@@ -194,14 +194,14 @@ func put(n *Node, key, value string, o command.PutOp) *mutation {
 func mustPut(t testing.TB, n *Node, key, value string) {
 	t.Helper()
 	if err := write(t, n, put(n, key, value, command.PutOp{})); err != nil {
-		t.Fatalf("put %s: %v", key, err)
+		t.Fatalf("put %s failed: %v", key, err)
 	}
 }
 
 func closeNode(t testing.TB, n *Node) {
 	t.Helper()
 	if err := n.Close(); err != nil {
-		t.Fatalf("close: %v", err)
+		t.Fatalf("Close failed: %v", err)
 	}
 }
 
@@ -212,7 +212,7 @@ func fill(t testing.TB, n *Node, rng *rand.Rand, count int, model map[string]str
 		m := randomMutation(rng, n)
 		m.model(model)
 		if err := write(t, n, m); err != nil {
-			t.Fatalf("the write %s failed: %v", m.text, err)
+			t.Fatalf("mutation %s failed: %v", m.text, err)
 		}
 	}
 	return model
@@ -225,7 +225,7 @@ func holds(t testing.TB, disk vfs.FS, policy wal.SyncPolicy, want string) {
 	got := contents(n)
 	closeNode(t, n)
 	if got != want {
-		t.Fatalf("found\n%s\nwant\n%s", got, want)
+		t.Fatalf("node recovered\n%s\nwant\n%s", got, want)
 	}
 }
 
@@ -293,10 +293,10 @@ func refused(t testing.TB, disk vfs.FS) error {
 	}
 	err = n.Load(t.Context())
 	if err == nil {
-		t.Fatalf("the node starts, with\n%s", contents(n))
+		t.Fatalf("startup succeeded, want an error; the node contains\n%s", contents(n))
 	}
 	if n.Ready() {
-		t.Fatal("the node calls itself ready")
+		t.Fatal("Ready() = true after a failed Load, want false")
 	}
 	closeNode(t, n)
 	return err

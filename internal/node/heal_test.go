@@ -90,7 +90,7 @@ func (c *testCluster) replicaOn(i int, group uint64) (r meta.Replica, settled bo
 		}
 		return meta.Replica{}, pl.Converged()
 	}
-	panic("no node runs")
+	panic("no node is running")
 }
 
 // A node restarts with all snapshots of one partition corrupt. It must receive a new replica from
@@ -112,14 +112,14 @@ func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
 			c.holdEverywhere(want)
 			for key, value := range want {
 				if got := c.get(key); got != value {
-					t.Errorf("%s is %q", key, got)
+					t.Errorf("get(%q) = %q, want %q", key, got, value)
 				}
 			}
 			if kept := files(t, c.disks[i], "damaged", ""); len(kept) != bad {
-				t.Errorf("%d snapshots were damaged, and damaged/ has %q", bad, kept)
+				t.Errorf("damaged/ contains %q, want %d files", kept, bad)
 			}
 			if left := files(t, c.disks[i], "snapshots", ".bad"); len(left) != 0 {
-				t.Errorf("left among the snapshots: %q", left)
+				t.Errorf("snapshots/ still contains %q, want no *.bad files", left)
 			}
 			// The next startup must be a normal one.
 			c.stop(i)
@@ -133,7 +133,7 @@ func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
 // awaitHealed waits until node i has a voting replica of the group with an ID greater than id.
 func (c *testCluster) healed(i int, group, id uint64) {
 	c.t.Helper()
-	suite.Eventually(c.t, "the node has a new replica, with a vote", func() bool {
+	suite.Eventually(c.t, "the node has a new voting replica", func() bool {
 		r, settled := c.replicaOn(i, group)
 		return settled && r.ID > id && r.Role == meta.Voter
 	})
@@ -176,7 +176,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			}
 			for _, b := range bad {
 				if !holdsFile(t, crash.disk, b) {
-					t.Fatalf("cut %d, before %+v: a damaged file is gone", at, crash.at)
+					t.Fatalf("crash %d before %+v: a corrupt snapshot file was lost", at, crash.at)
 				}
 			}
 			c.opts[i].FS = crash.disk
@@ -189,20 +189,22 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			damaged := n.lost.Damaged(group).Replica
 			switch {
 			case here && st.Replica <= before.ID:
-				t.Fatalf("cut %d, before %+v: replica %d is back", at, crash.at, st.Replica)
+				t.Fatalf("crash %d before %+v: corrupt replica %d is running again", at, crash.at, st.Replica)
 			case damaged != 0 && (here || gone > 0 || damaged != before.ID):
-				t.Fatalf("cut %d, before %+v: replica %d is set apart, after it was gone %d times", at, crash.at, damaged, gone)
+				t.Fatalf("crash %d before %+v: replica %d is unexpectedly quarantined (it was already "+
+					"removed at %d earlier crash points)", at, crash.at, damaged, gone)
 			case damaged != 0:
 				apart++
 			case n.lost.GoneUpTo(group) < before.ID && !here:
-				t.Fatalf("cut %d, before %+v: the removal of the replica is not recorded", at, crash.at)
+				t.Fatalf("crash %d before %+v: the replica is gone, but its removal was not recorded", at, crash.at)
 			default:
 				gone++
 			}
 			n.Close()
 		}
 		if apart < 3 || gone < 3 {
-			t.Errorf("set apart at %d of the cuts, gone at %d: the test does not see both", apart, gone)
+			t.Errorf("test setup: the replica was quarantined at %d crash points and removed at %d, want "+
+				"at least 3 each", apart, gone)
 		}
 	})
 }
@@ -227,8 +229,8 @@ func holdsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 func TestHeal_InterruptedHealingResumes(t *testing.T) {
 	t.Parallel()
 	for what, at := range map[string]func(vfs.Op) bool{
-		"a bad file in damaged/ is made durable": func(op vfs.Op) bool { return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged") },
-		"the floor goes":                         func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS") },
+		"syncing the damaged directory": func(op vfs.Op) bool { return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged") },
+		"removing the low watermark":    func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS") },
 	} {
 		bubble.Run(t, what, func(t *testing.T) {
 			c, want := written(t)
@@ -261,7 +263,7 @@ func TestHeal_InterruptedHealingResumes(t *testing.T) {
 			c.settled(3)
 			c.holdEverywhere(want)
 			if kept := files(t, disk, "damaged", ""); len(kept) != bad {
-				t.Errorf("%d snapshots were damaged, and damaged/ has %q", bad, kept)
+				t.Errorf("damaged/ contains %q, want %d files", kept, bad)
 			}
 		})
 	}
@@ -320,7 +322,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 						}
 					}
 					if round > 200 {
-						t.Fatal("the log does not get shorter")
+						t.Fatal("the log was not truncated after 200 rounds of snapshots")
 					}
 				}
 			}
@@ -328,7 +330,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 		// Entries of a corrupt replica prevent log truncation, so the log must not contain any. A
 		// leader change can append one at any time, so retry until the log is free of them.
 		logDir := c.nodes[1].dir.LogDir()
-		suite.Eventually(t, "node 1 stops without an entry of the group in its log", func() bool {
+		suite.Eventually(t, "node 1 stops with no entry of the group in its log", func() bool {
 			roll(1, 2)
 			c.stop(1)
 			if lastInLog(t, c.disks[1], logDir, group) == 0 {
@@ -352,14 +354,15 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 		for range 2 {
 			for _, i := range []int{1, 2} {
 				if !c.nodes[i].lost.IsDamaged(group) {
-					t.Fatalf("node %d has given its replica up", i)
+					t.Fatalf("node %d removed its corrupt replica, want it to stay quarantined", i)
 				}
 				c.stop(i)
 				c.start(i)
 			}
 		}
 		if now := c.nodes[1].lost.Damaged(group); now.Replica != hard.Replica || now.Term < hard.Term || now.Vote != hard.Vote {
-			t.Errorf("the hard state was %+v and is %+v", hard, now)
+			t.Errorf("hard state changed from %+v to %+v, want the same replica and vote, "+
+				"and no lower term", hard, now)
 		}
 		c.stop(1)
 		for _, path := range files(t, c.disks[1], "snapshots", ".bad") {
@@ -414,7 +417,8 @@ func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 			n.Close()
 			if !errors.Is(err, raftgroup.ErrGap) || !strings.Contains(err.Error(), "group 1:") || !strings.Contains(err.Error(), "1 of the group's 2 voters are left") ||
 				!strings.Contains(err.Error(), "vega-server check") {
-				t.Fatalf("the start failed with %v, want advice to run vega-server check", err)
+				t.Fatalf("Load() = %v, want ErrGap with the group, its remaining voters and advice to run "+
+					"vega-server check", err)
 			}
 		}
 	})
@@ -442,7 +446,7 @@ func TestHeal_SnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
 		c.settled(3)
 		c.holdEverywhere(want)
 		if kept := files(t, c.disks[i], "damaged", ".bad"); len(kept) != len(unreadable) {
-			t.Errorf("%q could not be read, and damaged/ has %q", unreadable, kept)
+			t.Errorf("damaged/ contains %q, want one file for each of %q", kept, unreadable)
 		}
 	})
 }

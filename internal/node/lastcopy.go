@@ -76,14 +76,15 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 		case errors.Is(err, datadir.ErrInUse):
 			return nil, fmt.Errorf("%s is %w: stop all nodes of the old cluster first", path, datadir.ErrInUse)
 		case errors.Is(err, datadir.ErrForeign):
-			return nil, fmt.Errorf("%s is not a VegaDB data directory: name the --data-dir of each node", path)
+			return nil, fmt.Errorf("%s is not a VegaDB data directory: specify the --data-dir of each node", path)
 		case err != nil:
 			return nil, err
 		}
 		defer dir.Close()
 		report.Sources = append(report.Sources, &LastCopySource{Path: path, dir: dir, readOnly: readOnly})
 		if first := report.Sources[0]; dir.Cluster != first.dir.Cluster {
-			return nil, fmt.Errorf("%s and %s belong to different clusters, %.8s and %.8s: name directories of only one",
+			return nil, fmt.Errorf("%s and %s belong to different clusters, %.8s and %.8s: specify "+
+				"directories from only one cluster",
 				first.Path, path, first.dir.Cluster, dir.Cluster)
 		}
 	}
@@ -128,15 +129,15 @@ func (p LastCopyPaths) unfinished() string { return filepath.Clean(p.To) + ".unf
 func (p LastCopyPaths) check(fs vfs.FS) error {
 	for _, path := range p.Prefer {
 		if !slices.Contains(p.From, path) {
-			return fmt.Errorf("--prefer %s: name one of %s", path, strings.Join(p.From, ", "))
+			return fmt.Errorf("--prefer %s: must be one of %s", path, strings.Join(p.From, ", "))
 		}
 	}
 	for i, path := range p.From {
 		if slices.ContainsFunc(p.From[:i], func(other string) bool { return realPath(other) == realPath(path) }) {
-			return fmt.Errorf("%s is named twice", path)
+			return fmt.Errorf("%s is listed twice", path)
 		}
 		if p.To != "" && strings.HasPrefix(realPath(p.To), realPath(path)+string(filepath.Separator)) {
-			return fmt.Errorf("%s is inside %s, which must not change: name a directory elsewhere", p.To, path)
+			return fmt.Errorf("%s is inside %s, which must not be modified: choose a directory elsewhere", p.To, path)
 		}
 	}
 	if p.To == "" {
@@ -144,7 +145,7 @@ func (p LastCopyPaths) check(fs vfs.FS) error {
 	}
 	for _, path := range []string{p.To, p.unfinished()} {
 		if _, err := fs.Stat(path); !errors.Is(err, os.ErrNotExist) {
-			return errors.Join(err, fmt.Errorf("%s exists: name a new directory, or remove it", path))
+			return errors.Join(err, fmt.Errorf("%s exists: choose a new directory, or remove it", path))
 		}
 	}
 	return nil

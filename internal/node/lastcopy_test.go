@@ -61,14 +61,14 @@ func (d *rescueDisk) wantData(want map[string]string) *LastCopy {
 	report, err := RecoverLastCopy(d.t.Context(), smallOptions(d.fs, wal.Always), d.paths)
 	d.must(err)
 	if report.Keys != int64(len(want)) {
-		d.t.Errorf("the report is %+v, want %d keys", report, len(want))
+		d.t.Errorf("RecoverLastCopy() = %+v, want %d keys", report, len(want))
 	}
 	for _, o := range []Options{peerOptions(d.t, d.fs, wal.Always), smallOptions(d.fs, wal.Always)} {
 		o.Partitions = 0
 		n := open(d.t, o)
 		for key, value := range want {
 			if got := lookUp(n.set.Partition([]byte(key)), key); got != value {
-				d.t.Errorf("%s is %.20q, want %.20q", key, got, value)
+				d.t.Errorf("key %s = %.20q, want %.20q", key, got, value)
 			}
 		}
 		closeNode(d.t, n)
@@ -80,10 +80,10 @@ func (d *rescueDisk) wantRefusal(text string) {
 	d.t.Helper()
 	_, err := RecoverLastCopy(d.t.Context(), smallOptions(d.fs, wal.Always), d.paths)
 	if err == nil || !strings.Contains(err.Error(), text) {
-		d.t.Errorf("RecoverLastCopy(%+v) = %v, want an error with %q", d.paths, err, text)
+		d.t.Errorf("RecoverLastCopy(%+v) = %v, want an error containing %q", d.paths, err, text)
 	}
 	if _, err := d.fs.Stat(d.paths.To); err == nil {
-		d.t.Error("the new directory exists after a refusal")
+		d.t.Error("the target directory exists after RecoverLastCopy failed")
 	}
 }
 
@@ -140,7 +140,7 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 			damaged := loseGroup(t, after, lost)
 			report := gather(t, damaged).wantData(want)
 			if !slices.Equal(report.Missing, []int{lost}) || len(report.Sources[0].Damage) != 1 {
-				t.Errorf("the report is %+v, want partition %d damaged and missing", report, lost)
+				t.Errorf("report = %+v, want partition %d corrupt and missing", report, lost)
 			}
 			for key, value := range older {
 				if c.partitionOf(key) == lost {
@@ -149,7 +149,7 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 			}
 			report = gather(t, damaged, before).wantData(want)
 			if !slices.Equal(report.Sources[1].Supplies, []int{lost}) || !slices.Contains(report.Behind, lost) {
-				t.Errorf("the report is %+v, want partition %d from the older copy", report, lost)
+				t.Errorf("report = %+v, want partition %d to come from the older copy", report, lost)
 			}
 		}
 	})
@@ -185,7 +185,7 @@ func TestLastCopy_OperatorDecidesAContradiction(t *testing.T) {
 			d.wantRefusal(salvage.ErrContradiction.Error())
 			d.paths.Prefer = []string{side}
 			if report := d.wantData(map[string]string{"key": side}); report.MetaFrom != side {
-				t.Errorf("the settings are from %s, want %s", report.MetaFrom, side)
+				t.Errorf("MetaFrom = %s, want %s", report.MetaFrom, side)
 			}
 		}
 	})
@@ -203,7 +203,7 @@ func TestLastCopy_CommitsABatchWhosePartsAreInDifferentDirectories(t *testing.T)
 		disk := c.volumeSnapshot(1)
 		report := gather(t, loseGroup(t, disk, 1), loseGroup(t, disk, 2)).wantData(want)
 		if report.CommittedBatches != 1 || len(report.Torn) > 0 {
-			t.Errorf("the report is %+v, want one committed batch and nothing torn", report)
+			t.Errorf("report = %+v, want one committed transaction and none torn", report)
 		}
 	})
 }
@@ -219,7 +219,7 @@ func TestLastCopy_ChecksItsDirectories(t *testing.T) {
 		segments, _ := badLog.List("data/log")
 		overwrite(t, badLog, "data/log/"+segments[0], 20, []byte("bad header"))
 		if report := gather(t, badLog, disk).wantData(want); len(report.Sources[0].Damage) != 1 {
-			t.Errorf("the report has the damage %v, want that of the log", report.Sources[0].Damage)
+			t.Errorf("reported corruption = %v, want one item for the log", report.Sources[0].Damage)
 		}
 
 		withoutUsers := disk.CrashClone(nil)

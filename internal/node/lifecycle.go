@@ -16,7 +16,7 @@ import (
 // may be called only once. If it returns an error, the caller must close the node.
 func (n *Node) Load(ctx context.Context) error {
 	if n.loadCalled.Swap(true) && n.closing.Err() == nil {
-		return errors.New("the node has been loaded before")
+		return errors.New("the node has already been loaded")
 	}
 	n.loading.Lock()
 	defer n.loading.Unlock()
@@ -130,7 +130,7 @@ func (n *Node) spawn(task func(context.Context)) { n.wg.Go(func() { task(n.ctx) 
 // reported, because later errors are usually caused by it.
 func (n *Node) fatal(doing string, err error) {
 	n.fatalOnce.Do(func() {
-		err = fmt.Errorf("node cannot go on: %s: %w", doing, err)
+		err = fmt.Errorf("node cannot continue: %s: %w", doing, err)
 		n.logger.Error("fatal", "err", err)
 		if n.opts.OnFatal != nil {
 			n.opts.OnFatal(err)

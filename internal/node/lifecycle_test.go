@@ -49,22 +49,22 @@ func TestClose_InterruptsALoad(t *testing.T) {
 		go func() { loaded <- n.Load(context.Background()) }()
 		<-reading
 		if st := n.status.Stats(); n.Ready() || st.Node.Keys != 0 {
-			t.Errorf("figures while loading: %+v", st)
+			t.Errorf("during Load, Stats() = %+v, want no keys and a node that is not ready", st)
 		}
 		go func() { closed <- n.Close() }()
-		suite.Eventually(t, "the node closes", func() bool { return n.closing.Err() != nil })
+		suite.Eventually(t, "the node begins to close", func() bool { return n.closing.Err() != nil })
 		if len(closed) > 0 {
-			t.Error("Close does not wait for Load")
+			t.Error("Close returned while Load was still running")
 		}
 		close(release)
 		if err := <-loaded; !errors.Is(err, context.Canceled) && !errors.Is(err, nodeapi.ErrClosed) {
-			t.Errorf("%s: load ends with %v", at.Name, err)
+			t.Errorf("%s: Load() = %v, want context.Canceled or ErrClosed", at.Name, err)
 		}
 		if err := <-closed; err != nil {
-			t.Errorf("%s: close: %v", at.Name, err)
+			t.Errorf("%s: Close failed: %v", at.Name, err)
 		}
 		if n.Ready() {
-			t.Error("a closed node is ready")
+			t.Error("Ready() = true after Close, want false")
 		}
 		holds(t, disk, wal.Always, canonical(model))
 	}
@@ -88,16 +88,16 @@ func TestLifecycle_ClosedNodeAcceptsNothing(t *testing.T) {
 		}
 		wg.Wait()
 		if _, err := submit(n, "key", "value"); !errors.Is(err, wal.ErrClosed) {
-			t.Errorf("a write: %v", err)
+			t.Errorf("write after Close returned %v, want ErrClosed", err)
 		}
 		if err := n.Keyspace().Flush(t.Context(), database.All, nil); !errors.Is(err, wal.ErrClosed) {
-			t.Errorf("flush: %v", err)
+			t.Errorf("Flush after Close = %v, want ErrClosed", err)
 		}
 		if err := n.Load(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
-			t.Errorf("load: %v", err)
+			t.Errorf("Load after Close = %v, want ErrClosed", err)
 		}
 		if err := n.snapshots.Write(t.Context()); !errors.Is(err, nodeapi.ErrClosed) && !errors.Is(err, nodeapi.ErrNotPersistent) {
-			t.Errorf("snapshot: %v", err)
+			t.Errorf("snapshots.Write after Close = %v, want ErrClosed or ErrNotPersistent", err)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func TestLifecycle_NothingIsAcceptedBeforeLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := submit(n, "key", "value"); !errors.Is(err, wal.ErrClosed) {
-			t.Errorf("%v: a write before Load: %v", policy, err)
+			t.Errorf("%v: write before Load returned %v, want ErrClosed", policy, err)
 		}
 		done, err := n.snapshots.Start()
 		if err != nil {
@@ -127,7 +127,7 @@ func TestLifecycle_NothingIsAcceptedBeforeLoad(t *testing.T) {
 		}
 		closeNode(t, n)
 		if err := done(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
-			t.Errorf("%v: the snapshot that was asked for before Load: %v", policy, err)
+			t.Errorf("%v: snapshot requested before Load returned %v, want ErrClosed", policy, err)
 		}
 	}
 }
@@ -160,7 +160,7 @@ func TestClose_InterruptsASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !n.snapshots.Status().Running {
-		t.Error("the status does not show the running snapshot")
+		t.Error("Status().Running = false during a snapshot, want true")
 	}
 	fill(t, n, rng, 20, model) // writes continue during the snapshot
 	closed := make(chan error, 1)
@@ -168,7 +168,7 @@ func TestClose_InterruptsASnapshot(t *testing.T) {
 	<-n.ctx.Done()
 	close(release)
 	if err := <-closed; err != nil {
-		t.Errorf("close: %v", err)
+		t.Errorf("Close failed: %v", err)
 	}
 	for _, done := range []func(context.Context) error{running, queued} {
 		if err := done(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
@@ -176,7 +176,7 @@ func TestClose_InterruptsASnapshot(t *testing.T) {
 		}
 	}
 	if st := n.snapshots.Status(); st.Running || st.Failed != 0 {
-		t.Errorf("status %+v", st)
+		t.Errorf("after Close, Status() = %+v, want no running or failed snapshot", st)
 	}
 	holds(t, disk, wal.Always, canonical(model))
 }
@@ -194,7 +194,7 @@ func TestLifecycle_DirectoryDeterminesTheNumberOfPartitions(t *testing.T) {
 		o.Partitions = tc.want
 		n := open(t, o)
 		if got := len(n.set.Present()); got != tc.have {
-			t.Errorf("%q with %d: %d partitions, want %d", tc.dir, tc.want, got, tc.have)
+			t.Errorf("Dir=%q, Partitions=%d: node has %d partitions, want %d", tc.dir, tc.want, got, tc.have)
 		}
 		mustPut(t, n, "key", "value")
 		closeNode(t, n)
@@ -203,6 +203,6 @@ func TestLifecycle_DirectoryDeterminesTheNumberOfPartitions(t *testing.T) {
 	o.Dir = "chosen"
 	o.Partitions = 8
 	if _, err := Open(o); err == nil {
-		t.Error("a number of partitions other than the directory's was accepted")
+		t.Error("Open with a partition count that differs from the directory's succeeded, want an error")
 	}
 }

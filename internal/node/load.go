@@ -78,7 +78,7 @@ func (n *Node) load(ctx context.Context) error {
 			// undetected.
 			return err
 		}
-		n.logger.Warn("it is not noted that the log is in use: should it vanish, the next start would not notice",
+		n.logger.Warn("cannot record that the log is in use; if the log is lost, the next startup will not detect it",
 			"err", err)
 	}
 	if err := n.setUpGroups(ctx, r); err != nil {
@@ -91,7 +91,7 @@ func (n *Node) load(ctx context.Context) error {
 	}
 	// This is not fatal. The node can still run, for example if the disk is full.
 	if err := n.snapshots.Truncate(n.ctx); err != nil {
-		n.logger.Warn("the log is not shortened", "err", err)
+		n.logger.Warn("cannot truncate the log", "err", err)
 	}
 	return nil
 }

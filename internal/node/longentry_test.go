@@ -69,12 +69,12 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		select {
 		case <-answered:
 		case <-time.After(30 * time.Second):
-			t.Fatal("the worker waits for the entry")
+			t.Fatal("the Raft loop is blocked by the long entry")
 		}
 		for partition := 1; partition < len(n.set.Present()); partition++ {
 			other := c.keyOf(partition)
 			c.put(other, "short")
-			suite.Eventually(t, "the busy node applies another partition", func() bool {
+			suite.Eventually(t, "the busy node applies a write to another partition", func() bool {
 				return lookUp(n.set.Partitions()[partition], other) == "short"
 			})
 		}
@@ -85,20 +85,21 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		read := newOutcome()
 		_, refusal := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
 		if grant, err := n.set.Reader.BeginRead(p, wire.Local, 0, read); err != nil || !grant.Wait {
-			t.Fatalf("a read would block on a stripe: %+v, %v", grant, err)
+			t.Fatalf("BeginRead() = %+v, %v; want Wait to be set, so that the read does not block "+
+				"on a lock stripe", grant, err)
 		}
 		n.set.Reader.Applied(p)
 
 		release()
 		if err := <-long.done; err != nil {
-			t.Errorf("the long entry: %v", err)
+			t.Errorf("the long entry failed: %v", err)
 		}
 		if err := <-read.done; err != nil {
-			t.Errorf("the read that has waited: %v", err)
+			t.Errorf("the read queued behind the long entry failed: %v", err)
 		}
 		// The write may fail, because an overloaded machine can cause an election.
 		if refusal == nil && <-write.done == nil && c.get(key) != "next" {
-			t.Error("the write behind the long entry is lost")
+			t.Error("the write queued behind the long entry was acknowledged but lost")
 		}
 	})
 }
@@ -113,10 +114,10 @@ func TestClose_WaitsForALongEntry(t *testing.T) {
 		n.loop.DoAndWait(func() {})
 		closed := make(chan error, 1)
 		go func() { closed <- n.Close() }()
-		suite.Eventually(t, "the worker ends", func() bool { return !n.loop.Do(func() {}) })
+		suite.Eventually(t, "the Raft loop stops accepting work", func() bool { return !n.loop.Do(func() {}) })
 		select {
 		case <-n.loop.Done():
-			t.Fatal("the tables may be closed under the entry")
+			t.Fatal("the loop is done while the entry is still running, so its tables could be closed")
 		default:
 		}
 		release()

@@ -34,7 +34,7 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 				target = append(target, r)
 			}
 		}
-		suite.Eventually(t, "the target leaves the node out", func() bool {
+		suite.Eventually(t, "the node is removed from the target placement", func() bool {
 			pl := node.meta.View().Group(group)
 			r, err := node.meta.Propose(t.Context(), &meta.SetTargets{Groups: []meta.GroupTarget{
 				{Group: group, Revision: pl.Revision, ActualIndex: pl.ActualIndex, Replicas: target},
@@ -44,7 +44,7 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 			}
 			return r.Code == meta.OK
 		})
-		suite.Eventually(t, "the node has another replica", func() bool {
+		suite.Eventually(t, "the node has a voter with a newer ID", func() bool {
 			pl := node.meta.View().Group(group)
 			for _, r := range pl.Actual {
 				if r.Node == node.dir.Node && r.ID > dropped && r.Role == meta.Voter {

@@ -39,7 +39,7 @@ func TestLostLog_NodeThatHasLostItsLogDoesNotStart(t *testing.T) {
 			}
 		}
 		if _, err := Open(smallOptions(disk, wal.Always)); !errors.Is(err, datadir.ErrLogLost) || !strings.Contains(err.Error(), "data") {
-			t.Errorf("snapshots %v: a start gives %v", snapshots, err)
+			t.Errorf("snapshots=%v: Open() = %v, want ErrLogLost naming the directory", snapshots, err)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func TestLostLog_FullDiskDoesNotKeepAStandaloneNodeFromStarting(t *testing.T) {
 	disk.SetLimit(disk.Used())
 	closeNode(t, open(t, smallOptions(disk, wal.Always)))
 	if _, err := disk.Stat("data/FLOORS"); err == nil {
-		t.Fatal("the disk was not full")
+		t.Fatal("test setup: FLOORS was created although the disk should be full")
 	}
 	disk.SetLimit(1 << 30)
 	closeNode(t, open(t, smallOptions(disk, wal.Always)))
@@ -79,7 +79,7 @@ func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 		snapshotNow(t, c.nodes[node])
 	}
 	c.put("key-0", "the last word")
-	suite.Eventually(t, "all three vote in the meta group", func() bool {
+	suite.Eventually(t, "all three nodes are voters in the meta group", func() bool {
 		pl := c.nodes[node].meta.View().Group(0)
 		return len(pl.Actual) == 3 && pl.Converged() && !slices.ContainsFunc(pl.Actual, func(r meta.Replica) bool { return r.Role != meta.Voter })
 	})
@@ -132,7 +132,7 @@ func loseRecords(t *testing.T, rounds int) {
 	whole, o := afterCompany(t, 0, rounds)
 	segments := files(t, whole, "log", ".wal")
 	if alone, err := startFounder(t, o, whole.CrashClone(nil)); err != nil || len(alone) > 0 {
-		t.Fatalf("with everything there: %v, alone: %v", err, alone)
+		t.Fatalf("with no files deleted: error = %v, groups served alone = %v; want nil and none", err, alone)
 	}
 	remove := func(disk vfs.FS, paths ...string) {
 		for _, path := range paths {
@@ -178,10 +178,12 @@ func loseRecords(t *testing.T, rounds int) {
 					}
 					alone, err := startFounder(t, o, disk)
 					if len(alone) > 0 {
-						t.Errorf("without segments %d to %d of %d, without %s, a new log %v: groups %v are served alone", from, to, len(segments), what, anew, alone)
+						t.Errorf("deleted segments %d to %d of %d and %s, new log=%v: groups %v are served "+
+							"alone, want none", from, to, len(segments), what, anew, alone)
 					}
 					if all && err == nil {
-						t.Errorf("without a log, without %s, a new log %v: the node starts, want an error", what, anew)
+						t.Errorf("deleted the whole log and %s, new log=%v: startup "+
+							"succeeded, want an error", what, anew)
 					}
 				}
 			}
@@ -199,7 +201,7 @@ func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 		o := c.opts[2]
 		c.nodes[2].Close()
 		c.nodes[2] = nil
-		suite.Eventually(t, "the others no longer believe that it is running", func() bool {
+		suite.Eventually(t, "the cluster reports that the node has lost its data", func() bool {
 			disk := c.disks[2].CrashClone(nil)
 			for _, path := range append(slices.Concat(files(t, disk, "log", ".wal"), files(t, disk, "snapshots", "")), "data/FLOORS") {
 				if err := disk.Remove(path); err != nil {
@@ -214,7 +216,7 @@ func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 			defer n.Close()
 			n.network.Advertise("client-2:1", "", "")
 			if err = n.Load(t.Context()); err == nil {
-				t.Fatal("Load succeeded, want the cluster to refuse the node")
+				t.Fatal("Load succeeded, want the cluster to reject the node")
 			}
 			return strings.Contains(err.Error(), "has lost what was in it")
 		})
@@ -229,7 +231,7 @@ func TestLostLog_NodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		n := c.nodes[2]
-		suite.Eventually(t, "the seeds know of its vote", func() bool {
+		suite.Eventually(t, "all seeds list the node as a voter", func() bool {
 			return !slices.ContainsFunc(c.nodes, func(seed *Node) bool {
 				return !slices.ContainsFunc(seed.meta.View().Meta.Actual, func(r meta.Replica) bool {
 					return r.Node == n.dir.Node && r.Role == meta.Voter

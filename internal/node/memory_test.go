@@ -50,7 +50,7 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 				accepted = append(accepted, key)
 			}
 			if used := c.nodes[1].set.Limiter.Usage.Used(); used > 2*limit {
-				t.Fatalf("the follower holds %d bytes, its limit is %d", used, limit)
+				t.Fatalf("the follower uses %d bytes, want at most twice its limit of %d", used, limit)
 			}
 		}
 		for _, key := range accepted {

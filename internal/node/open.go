@@ -75,11 +75,12 @@ func newNode(o Options) *Node {
 func (n *Node) openDataDir() error {
 	if n.opts.Dir == "" {
 		if n.opts.Cluster != nil {
-			return errors.New("a node that keeps nothing on disk cannot have peers: it would forget whom it voted for")
+			return errors.New("a node that stores nothing on disk cannot have peers, because it would " +
+				"forget its votes after a restart")
 		}
 		for _, id := range []*ring.NodeID{&n.nodeID, &n.clusterID} {
 			if _, err := io.ReadFull(n.opts.Rand, id[:]); err != nil {
-				return fmt.Errorf("make a node identity: %w", err)
+				return fmt.Errorf("generate a node identity: %w", err)
 			}
 		}
 		return nil

@@ -78,7 +78,7 @@ func (c unequalCluster) followedKey() string {
 			return c.keyOf(number)
 		}
 	}
-	c.t.Fatal("the small node leads all partitions")
+	c.t.Fatal("test setup: the small node leads all partitions")
 	return ""
 }
 
@@ -123,7 +123,7 @@ func TestOutdatedReport_StopsNoWrites(t *testing.T) {
 				if err := c.cache.try(key, callEntry(t, fmt.Sprintf(setFiller, key))); errors.Is(err, memory.ErrLimit) {
 					break
 				} else if i == tooManyFillers {
-					t.Fatal("the cluster ignores the limit of a healthy follower")
+					t.Fatal("no write returned ErrLimit, want the leaders to respect a healthy follower's limit")
 				}
 			}
 			key := c.followedKey()
@@ -155,7 +155,7 @@ func TestOutdatedReport_DoesNotDrainTheCache(t *testing.T) {
 			}
 			time.Sleep(30 * time.Second)
 			if after := c.nodes[0].Keys(); after < before*9/10 {
-				t.Errorf("%d of %d keys are left, want at least 90 %%", after, before)
+				t.Errorf("%d of %d keys remain, want at least 90%%", after, before)
 			}
 		})
 	}
@@ -248,7 +248,7 @@ func TestReturningReplica_TakesNoEntryOfUnknownSizeDuringALongOne(t *testing.T) 
 		tooLarge := &raftpb.Entry{Index: &index, Data: callEntry(t, fmt.Sprintf("setrange %s %d x", key, 2*smallLimit))}
 		n.loop.DoAndWait(func() {
 			if n.supervisor.AdmitEntries(partition.GroupID(0), []*raftpb.Entry{tooLarge}, index, false) != 0 {
-				t.Error("the replica takes an entry that adds twice its limit")
+				t.Error("AdmitEntries admitted an entry that adds twice the memory limit, want 0 entries")
 			}
 		})
 	})
@@ -264,13 +264,13 @@ func (c unequalCluster) wantPaused() {
 	time.Sleep(10 * time.Second)
 	small.receiver.AddStats(&after)
 	if after != before {
-		c.t.Errorf("the paused node still gets snapshots: %+v, then %+v", before, after)
+		c.t.Errorf("snapshot transfers to the paused node changed from %+v to %+v, want no change", before, after)
 	}
 	if data := small.set.Limiter.Usage.Data(); data > smallLimit*3/2 {
-		c.t.Errorf("the node has taken %d bytes, and its limit is %d", data, smallLimit)
+		c.t.Errorf("Data() = %d, want at most 1.5 times the limit of %d", data, smallLimit)
 	}
 	health := status.Judge(c.nodes[0].status.ClusterStatus(c.t.Context()))
 	if !strings.Contains(fmt.Sprint(health), "raise its memory-limit") {
-		c.t.Errorf("the status is %v, want advice about the memory limit", health)
+		c.t.Errorf("cluster health = %v, want advice to raise the memory limit", health)
 	}
 }

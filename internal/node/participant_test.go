@@ -45,7 +45,7 @@ func participate(n *Node, partition int, m txn.Message) error {
 	done := make(chan error, 1)
 	err := n.set.Writer.Participate(n.set.Partitions()[partition], m, nil, func(a txn.Answer, err error) {
 		if err == nil && a.Verdict != txn.Yes {
-			err = fmt.Errorf("the answer is %v", a.Verdict)
+			err = fmt.Errorf("verdict is %v, want Yes", a.Verdict)
 		}
 		done <- err
 	})
@@ -80,7 +80,7 @@ func TestParticipant_PendingBatchOutlivesSnapshotsAndPowerCuts(t *testing.T) {
 		inLog := c.nthKey(2, 0)
 		c.mustParticipate(1, setting(1, inSnapshot, 0, 1, 2))
 		for _, n := range c.nodes {
-			suite.Eventually(t, "the replica has the batch", func() bool { return n.set.Partitions()[1].Locks() != nil })
+			suite.Eventually(t, "the transaction is prepared", func() bool { return n.set.Partitions()[1].Locks() != nil })
 			snapshotNow(t, n)
 		}
 		c.mustParticipate(2, setting(1, inLog, 0, 1, 2))
@@ -92,7 +92,7 @@ func TestParticipant_PendingBatchOutlivesSnapshotsAndPowerCuts(t *testing.T) {
 		}
 		for _, key := range []string{inSnapshot, inLog} {
 			p := c.partitionOf(key)
-			suite.Eventually(t, "the leader has the lock", func() bool {
+			suite.Eventually(t, "the leader holds the key's lock", func() bool {
 				l := c.leader(p).set.Partitions()[p].Locks()
 				return l != nil && l.Writes([]byte(key))
 			})
@@ -117,7 +117,8 @@ func TestBase_HasTheTimeOfAWriteBesideAPendingBatch(t *testing.T) {
 		}
 		defer file.Close()
 		if base.Time <= prepared {
-			t.Errorf("the base has the time %d, but also a write from after %d", base.Time, prepared)
+			t.Errorf("base.Time = %d, want later than %d, because the base contains a later write",
+				base.Time, prepared)
 		}
 	})
 }
@@ -143,12 +144,12 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 			n.set.Limiter.SetMemoryLimit(1)
 		}
 		if err := participate(c.leader(1), 1, setting(2, filler, 0, 1)); err == nil {
-			t.Error("a batch is prepared on full disks")
+			t.Error("Prepare succeeded on full disks, want an error")
 		}
 		c.mustParticipate(1, &txn.Fence{Epoch: 1})
 		c.mustParticipate(1, committing(1))
 		if got := c.get(key); got != "new" {
-			t.Errorf("the key has %q", got)
+			t.Errorf("get(%q) = %q, want %q", key, got, "new")
 		}
 		for _, disk := range c.disks {
 			disk.SetLimit(1 << 30) // allow a clean shutdown
@@ -165,7 +166,7 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		n := c.nodes[1]
 		ahead := setting(1, "k", n.Now()+2*monoclock.Tolerance)
 		if err := participate(n, 1, ahead); !errors.Is(err, partition.ErrClockBehind) {
-			t.Errorf("a batch from the future: %v", err)
+			t.Errorf("Prepare with a future timestamp returned %v, want ErrClockBehind", err)
 		}
 		one := c.nthKey(1, 0)
 		two := c.nthKey(2, 0)
@@ -175,14 +176,14 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		c.mustParticipate(1, committing(1))
 		c.mustParticipate(1, setting(2, c.nthKey(1, 1), 0, 1, 2)) // never prepared on partition 2
 		c.mustParticipate(3, setting(3, three, 0, 3))
-		suite.Eventually(t, "the node has all batches", func() bool {
+		suite.Eventually(t, "the node has applied all transactions", func() bool {
 			return n.set.Partitions()[1].High().Counter == 2 && n.set.Partitions()[2].Locks() != nil && n.set.Partitions()[3].Locks() != nil
 		})
 		snapshotNow(t, n) // make everything durable
 		c.stop(1)
 		report, err := RecoverLastCopy(t.Context(), c.opts[1], LastCopyPaths{From: []string{"data"}, To: "data-new"})
 		if err != nil || report.CommittedBatches != 2 || report.DroppedBatches != 1 {
-			t.Fatalf("RecoverLastCopy = %+v, %v; want 2 committed batches and 1 dropped", report, err)
+			t.Fatalf("RecoverLastCopy() = %+v, %v; want 2 committed transactions and 1 dropped", report, err)
 		}
 		o := smallOptions(c.opts[1].FS, wal.Always)
 		o.Dir = "data-new"
@@ -190,11 +191,11 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		recovered := open(t, o)
 		defer closeNode(t, recovered)
 		if got := contents(recovered); got != canonical(map[string]string{one: "new", two: "new", three: "new"}) {
-			t.Errorf("want the new value for all three keys; the recovered node has\n%s", got)
+			t.Errorf("recovered node contains\n%s\nwant the new value for all three keys", got)
 		}
 		for _, p := range recovered.set.Present() {
 			if p.Group().Locks() != nil {
-				t.Errorf("partition %d has a pending batch", p.Number)
+				t.Errorf("partition %d still has a prepared transaction", p.Number)
 			}
 		}
 		mustPut(t, recovered, two, "later")
@@ -219,7 +220,8 @@ func TestSwapDatabases_InAClusterTakesEffectOnceAtAnyNode(t *testing.T) {
 		}
 		for _, key := range keys {
 			if old, swapped := c.get(key), c.get(string(database.AppendKey(nil, 1, []byte(key)))); old != "" || swapped != "value" {
-				t.Errorf("%s has %q in database 0, and %q in 1", key, old, swapped)
+				t.Errorf("key %s = %q in database 0 and %q in database 1, want it only in database 1",
+					key, old, swapped)
 			}
 		}
 	})
@@ -237,10 +239,10 @@ func TestParticipant_EvictionSkipsLockedKeys(t *testing.T) {
 		cache.write(locked, fmt.Sprint("set ", locked, " old pxat ", c.nodes[0].Now()+3_600_000))
 		c.mustParticipate(1, setting(1, locked, 0, 1))
 		n := c.leader(1)
-		suite.Eventually(t, "the leader has the lock", func() bool { return n.set.Partitions()[1].Locks() != nil })
+		suite.Eventually(t, "the leader holds the lock", func() bool { return n.set.Partitions()[1].Locks() != nil })
 		sources, _ := n.set.EvictionSources()
 		if protects := sources[1].Protects; !protects([]byte(locked)) || protects([]byte(free)) {
-			t.Error("only the key without a lock may be evicted")
+			t.Error("Protects must be true for the locked key and false for the unlocked key")
 		}
 	})
 }

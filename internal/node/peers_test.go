@@ -106,7 +106,7 @@ func (c *testCluster) start(i int) {
 	o := c.opts[i]
 	o.OnFatal = func(err error) {
 		if !errors.Is(err, vfs.ErrPowerCut) && (c.fatal == nil || !c.fatal(i, err)) {
-			c.t.Errorf("node %d: fatal: %v", i, err)
+			c.t.Errorf("node %d: OnFatal called with %v", i, err)
 		}
 	}
 	if path := os.Getenv("VEGA_TEST_LOG"); path != "" { // for debugging
@@ -155,7 +155,7 @@ func (c *testCluster) settled(replicas int) {
 				return err
 			}
 			if have := len(st.Partitions[0].Replicas); have != replicas {
-				return fmt.Errorf("%d replicas instead of %d", have, replicas)
+				return fmt.Errorf("partition 0 has %d replicas, want %d", have, replicas)
 			}
 		}
 		return nil
@@ -238,7 +238,7 @@ func (c *testCluster) partitionOf(key string) int {
 			return n.set.Partition([]byte(key)).Number
 		}
 	}
-	panic("no node runs")
+	panic("no node is running")
 }
 
 // get performs a linearizable read of key on its partition's leader.
@@ -283,7 +283,7 @@ func lookUp(p *partition.Partition, key string) string {
 func (c *testCluster) holdEverywhere(want map[string]string) {
 	c.t.Helper()
 	var why string
-	suite.Eventually(c.t, "all replicas hold the same", func() bool {
+	suite.Eventually(c.t, "all replicas have the expected values", func() bool {
 		for _, n := range c.nodes {
 			if n == nil {
 				continue
@@ -323,7 +323,7 @@ func TestPeers_NodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {
 			c.holdEverywhere(want)
 			for key, value := range want {
 				if got := c.get(key); got != value {
-					t.Errorf("%s is %q", key, got)
+					t.Errorf("get(%q) = %q, want %q", key, got, value)
 				}
 			}
 		})
@@ -367,7 +367,7 @@ func TestPeers_FollowerNamesTheLeader(t *testing.T) {
 			if n == leader {
 				continue
 			}
-			suite.Eventually(t, fmt.Sprintf("node %d names the leader", i), func() bool {
+			suite.Eventually(t, fmt.Sprintf("node %d redirects to the leader", i), func() bool {
 				var to *partition.NotLeaderError
 				_, err := n.set.Writer.Submit(n.set.Partitions()[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
 				return errors.As(err, &to) && to.Leader == leader.dir.Node && strings.HasPrefix(to.Addr, "client-")
@@ -389,11 +389,11 @@ func TestFlushAll_RemovesTheKeysOfAllNodes(t *testing.T) {
 				gone[key] = ""
 			}
 			if err := c.nodes[round].Keyspace().Flush(t.Context(), database.All, nil); err != nil {
-				t.Fatalf("node %d: %v", round, err)
+				t.Fatalf("node %d: Flush failed: %v", round, err)
 			}
 			for key := range gone {
 				if got := c.get(key); got != "" {
-					t.Errorf("flushed at node %d: %s is %q", round, key, got)
+					t.Errorf("after Flush on node %d, get(%s) = %q, want no value", round, key, got)
 				}
 			}
 		}
@@ -415,7 +415,7 @@ func TestPeers_WritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T)
 			return err == nil
 		})
 		if got := c.nodes[0].meta.View().Setting(metagroup.SettingMoveRate); got != "7" {
-			t.Errorf("the setting is %q", got)
+			t.Errorf("after the power failure, the setting = %q, want %q", got, "7")
 		}
 	})
 }

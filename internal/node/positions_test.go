@@ -44,7 +44,7 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 		}
 		synctest.Wait()
 		if published := files(t, disk, "snapshots", ".snap"); len(published) > 0 {
-			t.Errorf("published while the log hangs: %v", published)
+			t.Errorf("snapshots %v were published while the log was hung, want none", published)
 		}
 		holds(t, disk.CrashClone(nil), wal.Always, "key=old\n")
 		release()
@@ -74,7 +74,8 @@ func TestPositions_SweeperSkipsEntriesThatAreNotDurable(t *testing.T) {
 	clock.pass(1e9)
 	sweepAll(n)
 	if p.Table.Len() != 1 || n.set.Log.Safe(dependsOn(n, "key")) {
-		t.Errorf("%d entries; a read depends on position %d, the write has %d", p.Table.Len(), dependsOn(n, "key"), pos)
+		t.Errorf("Len() = %d and a read depends on position %d; want 1 entry and a dependency on the "+
+			"write at position %d", p.Table.Len(), dependsOn(n, "key"), pos)
 	}
 	release()
 	n.mustSync(t)
@@ -82,7 +83,7 @@ func TestPositions_SweeperSkipsEntriesThatAreNotDurable(t *testing.T) {
 	n.mustSync(t)
 	sweepAll(n)
 	if p.Table.Len() != 0 {
-		t.Error("the entry stays after its time")
+		t.Error("the expired entry was not swept after it became durable")
 	}
 	closeNode(t, n)
 }

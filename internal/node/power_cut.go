@@ -28,7 +28,8 @@ func (r *recovery) checkPowerCut() {
 	n := r.Node
 	var last *powerRecord
 	if err := n.dir.Load(datadir.PowerFile, &last); err != nil {
-		n.logger.Warn("cannot read how the last process has ended, so the node assumes a power cut", "err", err)
+		n.logger.Warn("cannot determine how the previous process ended, so the node assumes "+
+			"a power failure", "err", err)
 		last = &powerRecord{Unsynced: true}
 	}
 	n.power = powerRecord{Unsynced: n.opts.Durability != wal.Always, CacheID: n.dir.CacheID()}
@@ -53,7 +54,7 @@ func (r *recovery) checkPowerCut() {
 		})
 	}
 	if (last.Unsynced || n.power.Unsynced) && !n.storePowerRecord() {
-		n.logger.Warn("until its next start, this node syncs every write, as with fsync always")
+		n.logger.Warn("until its next restart, this node syncs every write, as with fsync always")
 		host.SyncEverything()
 	}
 }
@@ -72,8 +73,8 @@ func (r *recovery) partitionTerms() map[uint32]uint64 {
 }
 
 func (n *Node) notePowerCut(terms map[uint32]uint64) {
-	n.logger.Warn("this node may have lost its newest writes in a power cut: it gets them from other replicas "+
-		"if they have survived there", "see", "docs/recovery.md#after-a-power-cut")
+	n.logger.Warn("this node may have lost its newest writes in a power failure; it will fetch them from "+
+		"other replicas if they survived there", "see", "docs/recovery.md#after-a-power-cut")
 	n.power.LostTerms = terms
 }
 
@@ -90,7 +91,7 @@ func (n *Node) recordCleanStop() {
 func (n *Node) storePowerRecord() (ok bool) {
 	err := n.dir.Store(datadir.PowerFile, n.power)
 	if err != nil {
-		n.logger.Warn("cannot write the file by which the next start recognizes a power cut", "err", err)
+		n.logger.Warn("cannot write the file that the next startup uses to detect a power failure", "err", err)
 	}
 	return err == nil
 }

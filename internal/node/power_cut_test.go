@@ -57,14 +57,14 @@ func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 	}{
 		{"crash", nil, steps{crash}, false},
 		{"clean stop and reboot", nil, steps{shutDown, reboot}, false},
-		{"crash after an earlier cut", steps{cut, start}, steps{crash}, false},
-		{"cut after a change to always", steps{crash, useAlways, start}, steps{cut}, false},
-		{"cut after a start on a full disk", steps{shutDown, startFull}, steps{cut}, false},
+		{"crash after an earlier power loss", steps{cut, start}, steps{crash}, false},
+		{"power loss after a change to always", steps{crash, useAlways, start}, steps{cut}, false},
+		{"power loss after startup on a full disk", steps{shutDown, startFull}, steps{cut}, false},
 		{"cut", nil, steps{cut}, true},
-		{"cut and crash", nil, steps{cut, start, crash}, true},
-		{"cut and clean stop", nil, steps{cut, start, shutDown}, true},
-		{"cut and change to always", nil, steps{cut, useAlways, start, cut}, true},
-		{"cut and damaged file", nil, steps{cut, damageFile}, true},
+		{"power loss and crash", nil, steps{cut, start, crash}, true},
+		{"power loss and clean stop", nil, steps{cut, start, shutDown}, true},
+		{"power loss and change to always", nil, steps{cut, useAlways, start, cut}, true},
+		{"power loss and corrupt file", nil, steps{cut, damageFile}, true},
 	} {
 		bubble.Run(t, test.name, func(t *testing.T) {
 			c := startPeers(t, 3, wal.Never)
@@ -90,7 +90,7 @@ func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 				c.start(0)
 			}
 			if got := c.get(key); got != "acknowledged" {
-				t.Errorf("the key has the value %q, want the acknowledged one", got)
+				t.Errorf("get(%q) = %q, want %q", key, got, "acknowledged")
 			}
 		})
 	}

@@ -163,7 +163,7 @@ func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhil
 		}
 		suite.Eventually(t, "the snapshot is installed", func() bool { return p.State().Index >= s.index })
 		if opens.Load() < 4 {
-			t.Errorf("the file was opened %d times", opens.Load())
+			t.Errorf("the snapshot file was opened %d times, want at least 4", opens.Load())
 		}
 	})
 }
@@ -188,12 +188,13 @@ func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 		err := s.to(t.Context(), n)
 		hook.clear()
 		if between != nil || (err != nil && !strings.Contains(err.Error(), "no use")) {
-			t.Fatalf("the newer one: %v; the older one: %v", between, err)
+			t.Fatalf("receiving the newer snapshot returned %v and the older %v; want nil, and nil or a "+
+				"rejection as obsolete", between, err)
 		}
-		suite.Eventually(t, "the newer one is installed", func() bool { return p.State().Index >= newer.index })
+		suite.Eventually(t, "the newer snapshot is installed", func() bool { return p.State().Index >= newer.index })
 		for _, path := range files(t, n.opts.FS, "snapshots", "") {
 			if strings.Contains(path, snapshot.FileName(partition.GroupID(0), s.index)) {
-				t.Errorf("%s was left behind", path)
+				t.Errorf("obsolete snapshot %s was not deleted", path)
 			}
 		}
 	})
@@ -209,11 +210,11 @@ func TestReceivedSnapshot_RedundantSnapshotIsNotAnError(t *testing.T) {
 		n, p, _ := c.follower(0)
 		s := makeSending(t, n, p, 0)
 		if err := s.to(t.Context(), n); err != nil {
-			t.Errorf("refused: %v", err)
+			t.Errorf("receiving a redundant snapshot returned %v, want nil", err)
 		}
 		for _, path := range files(t, n.opts.FS, "snapshots", "") {
 			if strings.Contains(path, snapshot.FileName(partition.GroupID(0), s.index)) {
-				t.Errorf("%s was published", path)
+				t.Errorf("redundant snapshot %s was published", path)
 			}
 		}
 	})
@@ -266,7 +267,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 				}
 				for _, path := range files(t, c.disks[i], "snapshots", "") {
 					if strings.Contains(path, "p0000"+string(rune('0'+group))) {
-						t.Errorf("own %v: %s is left of a replica that is gone", own, path)
+						t.Errorf("own=%v: snapshot %s remains after its replica was removed", own, path)
 					}
 				}
 			}
@@ -298,7 +299,7 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 		})
 		suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == partition.ModeAbsent })
 		if failures.Load() < 2 {
-			t.Errorf("%d files were removed: nothing was refused", failures.Load())
+			t.Errorf("Remove was called %d times, want at least 2 (a failure and a retry)", failures.Load())
 		}
 	})
 }
@@ -317,7 +318,7 @@ func TestReceivedSnapshot_MetaSnapshotHasOneWriterAtATime(t *testing.T) {
 			for range 4 {
 				writers.Go(func() {
 					if err := n.files.WriteMeta(t.Context()); err != nil {
-						t.Errorf("round %d: %v", round, err)
+						t.Errorf("round %d: WriteMeta failed: %v", round, err)
 					}
 				})
 			}

@@ -135,7 +135,7 @@ func (r *recovery) useSnapshot(ctx context.Context, group uint32) error {
 		Progress: func(_, _ int64) { r.progress.done.Add(1) }, // show peers that startup is progressing
 	})
 	if want := r.loaded[group].Path; err == nil && loaded[0].Path != want {
-		return fmt.Errorf("%s could not be read a second time (%v); check the disk, and start again",
+		return fmt.Errorf("%s could not be read a second time (%v); check the disk and restart the node",
 			want, loaded[0].Problems)
 	}
 	return err

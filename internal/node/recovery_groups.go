@@ -33,7 +33,7 @@ func (r *recovery) restoreGroups(ctx context.Context) error {
 	if _, started := r.groups[0].Raft(); !started && !state.Joined && r.meta.View() == nil {
 		r.meta.Bootstrap(r.firstMetaState(), raftgroup.Alone(r.dir.Node))
 		if err := r.files.WriteMeta(ctx); err != nil {
-			return fmt.Errorf("begin the cluster's state: %w", err)
+			return fmt.Errorf("initialize the cluster state: %w", err)
 		}
 	}
 	if err := r.convert(ctx); err != nil {

@@ -62,7 +62,7 @@ func (r *recovery) importLibraries(ctx context.Context) error {
 		return nil
 	}
 	if err := r.opts.RestoreLibraries(ctx, r.libraries); err != nil {
-		return fmt.Errorf("import the functions of %s: %w; vega-client load can load the keys", r.opts.Import, err)
+		return fmt.Errorf("import the functions from %s: %w; vega-client load can load the keys", r.opts.Import, err)
 	}
 	return nil
 }

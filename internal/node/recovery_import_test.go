@@ -97,30 +97,34 @@ func TestImport_InterruptedImportIsNeverMistakenForComplete(t *testing.T) {
 		o := importing(disk, file)
 		want, err := load(t, o)
 		if err != nil || strings.Count(want, "key") != 150 {
-			t.Fatalf("%d keys, %v", strings.Count(want, "key"), err)
+			t.Fatalf("import produced %d keys and error %v, want 150 keys and nil", strings.Count(want, "key"), err)
 		}
 		holds(t, mem, wal.Always, want)
 		interrupted := 0
 		for i, disk := range crashes {
 			used, recorded, err := datadir.Peek(disk, o.Dir)
 			if err != nil || (used && len(recorded) != 1) {
-				t.Fatalf("crash %d: a used directory has recorded %q (%v), want the file", i, recorded, err)
+				t.Fatalf("crash %d: Peek() recorded %q with error %v, want the imported file for a used directory",
+					i, recorded, err)
 			}
 			got, err := load(t, smallOptions(disk, wal.Always))
 			switch {
 			case used != (got == want):
-				t.Fatalf("crash %d: used is %t, but the directory has %d keys", i, used, strings.Count(got, "key"))
+				t.Fatalf("crash %d: used = %t with %d keys, want used only if the import is complete",
+					i, used, strings.Count(got, "key"))
 			case errors.Is(err, datadir.ErrImport):
 				interrupted++
 				if got, err = load(t, importing(disk, file)); got != want || err != nil {
-					t.Fatalf("crash %d, imported again: %v, %d keys", i, err, strings.Count(got, "key"))
+					t.Fatalf("crash %d: second import returned %v with %d keys, want nil and all keys",
+						i, err, strings.Count(got, "key"))
 				}
 			case err != nil, got != "" && got != want:
-				t.Fatalf("crash %d: %v, %d keys", i, err, strings.Count(got, "key"))
+				t.Fatalf("crash %d: startup returned %v with %d keys, want nil and either all keys or none",
+					i, err, strings.Count(got, "key"))
 			}
 		}
 		if interrupted == 0 {
-			t.Error("no crash has interrupted the import")
+			t.Error("test setup: no crash interrupted the import")
 		}
 	})
 }
@@ -138,7 +142,7 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := load(t, importing(disk, cut)); err == nil || !strings.Contains(err.Error(), "cut.rdb") {
-			t.Errorf("cut at %d of %d bytes: %v", n, len(complete), err)
+			t.Errorf("importing %d of %d bytes returned %v, want an error that names the file", n, len(complete), err)
 		}
 	}
 	// The failed imports must have left nothing behind.
@@ -147,19 +151,19 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := load(t, importing(disk, file)); !errors.Is(err, datadir.ErrNotNew) {
-		t.Errorf("a second import: %v", err)
+		t.Errorf("second import returned %v, want ErrNotNew", err)
 	}
 	holds(t, disk, wal.Always, want)
 	inMemory := importing(nil, file)
 	inMemory.FS = nil
 	inMemory.Dir = ""
 	if got, err := load(t, inMemory); got != want || err != nil {
-		t.Errorf("in memory: %v, %q", err, got)
+		t.Errorf("in-memory import = %q, %v; want %q, nil", got, err, want)
 	}
 	small := importing(vfs.NewMem(), file)
 	small.MemoryLimit = 1
 	if _, err := load(t, small); err == nil || !strings.Contains(err.Error(), "memory-limit") {
-		t.Errorf("too large: %v", err)
+		t.Errorf("import above the memory limit returned %v, want an error that mentions memory-limit", err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -168,7 +172,7 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := n.Load(ended); !errors.Is(err, context.Canceled) {
-		t.Errorf("stopped: %v", err)
+		t.Errorf("Load with a canceled context = %v, want context.Canceled", err)
 	}
 	closeNode(t, n)
 }
@@ -189,7 +193,8 @@ func TestImport_LeavesANodeAlone(t *testing.T) {
 				t.Fatal(err)
 			}
 			if n.dir.HadPeers() || n.Keys() == 0 {
-				t.Errorf("import %q: %d keys, had peers: %v", o.Import, n.Keys(), n.dir.HadPeers())
+				t.Errorf("Import=%q: Keys() = %d and HadPeers() = %v, want some keys and false",
+					o.Import, n.Keys(), n.dir.HadPeers())
 			}
 			closeNode(t, n)
 		}
@@ -200,6 +205,6 @@ func TestImport_RefusesAValueThatARestoreWouldRefuse(t *testing.T) {
 	o := importing(vfs.NewMem(), snapshotOfRedis(t, 20))
 	o.MaxValueBytes = int64(len("value 9"))
 	if _, err := load(t, o); err == nil || !strings.Contains(err.Error(), "max-value-bytes") {
-		t.Errorf("the import of longer values: %v", err)
+		t.Errorf("import of oversized values returned %v, want an error that mentions max-value-bytes", err)
 	}
 }

@@ -209,7 +209,7 @@ func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 			}
 			err = n.Load(t.Context())
 			if n.set.Partitions()[0].Track() != nil {
-				t.Error("the change log records the results of the dry run")
+				t.Error("the partition has a change log track after the dry run, want none")
 			}
 			closeNode(t, n)
 			if !errors.Is(err, ErrDataDoesNotFit) {
@@ -227,7 +227,7 @@ func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 			n = open(t, o)
 			defer closeNode(t, n)
 			if got := lengths(n); !maps.Equal(got, want) {
-				t.Errorf("the lists have the lengths %v, want %v", got, want)
+				t.Errorf("list lengths = %v, want %v", got, want)
 			}
 		})
 	}

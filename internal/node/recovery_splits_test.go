@@ -112,7 +112,8 @@ func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			c.start(follower)
 			budget.AddTables(-others)
 			if excess.Load() > 0 {
-				t.Errorf("the start exceeded its budget by %d bytes, with tables of %d", excess.Load(), before)
+				t.Errorf("startup exceeded its budget by %d bytes; the tables used %d bytes before the crash",
+					excess.Load(), before)
 			}
 			c.holdEverywhere(want)
 		})

@@ -55,12 +55,13 @@ func TestReplay_DetectsALogThatLacksTheNodesState(t *testing.T) {
 		fate    replicaStatus
 	}{
 		{"a new node", recoveredNode{}, nil, nil, nil, "", statusStandalone},
-		{"one that has joined and has heard nothing yet", recoveredNode{Joined: true}, nil, nil, nil, "", statusAbsent},
+		{"a node that has joined but received nothing yet",
+			recoveredNode{Joined: true}, nil, nil, nil, "", statusAbsent},
 		{
 			"a member", recoveredNode{Joined: true, HadPeers: true}, []wal.Record{stateRecord(0, 3)},
 			[]wal.Record{stateRecord(1, 3)}, nil, "", statusRaft,
 		},
-		{"one whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3)}, nil, "", statusAbsent},
+		{"a node whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3)}, nil, "", statusAbsent},
 		{
 			"a founder whose replica was removed", recoveredNode{HadPeers: true}, []wal.Record{stateRecord(0, 1)},
 			[]wal.Record{stateRecord(1, 1), raftgroup.GoneRecord(1, 1)}, nil, "", statusAbsent,
@@ -68,19 +69,19 @@ func TestReplay_DetectsALogThatLacksTheNodesState(t *testing.T) {
 		{"a partition with peers, and no meta group", recoveredNode{}, nil, []wal.Record{stateRecord(1, 3)}, nil, lost, statusRaft},
 		{"a removed replica, and no meta group", recoveredNode{}, nil, []wal.Record{raftgroup.GoneRecord(1, 3)}, nil, lost, statusAbsent},
 		{
-			"others rely on it, and nothing is left", recoveredNode{HadPeers: true}, nil, nil,
+			"a node that had peers, with an empty log", recoveredNode{HadPeers: true}, nil, nil,
 			nil, lost, statusStandalone,
 		},
 		{
-			"the cluster knows others", recoveredNode{HadPeers: true, View: reportedView()},
+			"the cluster has recorded a configuration", recoveredNode{HadPeers: true, View: reportedView()},
 			[]wal.Record{stateRecord(0, 1)}, nil, nil,
 			"the cluster has recorded its configuration at index 4", statusStandalone,
 		},
 		{"a snapshot of a later replica than the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
 			[]raftgroup.Replica{{ID: 5, Node: recoveredID, Role: raftgroup.Voter}}, "its snapshot contains replica 5", statusAbsent},
-		{"one whose damaged replica was set apart", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", statusDamaged},
-		{"a damaged replica, and no meta group", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, nil, nil, nil, lost, statusDamaged},
-		{"a snapshot of the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
+		{"a node with a quarantined replica", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", statusDamaged},
+		{"a corrupt replica, and no meta group", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, nil, nil, nil, lost, statusDamaged},
+		{"a snapshot of the removed replica", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
 			[]raftgroup.Replica{{ID: 3, Node: recoveredID, Role: raftgroup.Voter}}, "", statusAbsent},
 	} {
 		c.node.ID = recoveredID
@@ -88,10 +89,10 @@ func TestReplay_DetectsALogThatLacksTheNodesState(t *testing.T) {
 		groups := []*datadir.GroupRecovery{recoveredFrom(t, 0, c.meta...), recoveredFrom(t, 1, c.records...)}
 		err := c.node.CheckGroups(groups)
 		if err == nil != (c.finds == "") || (err != nil && !strings.Contains(err.Error(), c.finds)) {
-			t.Errorf("%s: CheckGroups error = %v, want %q", c.name, err, c.finds)
+			t.Errorf("%s: CheckGroups() = %v, want %q", c.name, err, c.finds)
 		}
 		if got := c.node.StatusOf(groups[1]); got != c.fate {
-			t.Errorf("%s: its fate is %d, want %d", c.name, got, c.fate)
+			t.Errorf("%s: StatusOf() = %d, want %d", c.name, got, c.fate)
 		}
 	}
 }
@@ -107,7 +108,7 @@ func TestReplay_RemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing
 		}
 	}
 	if len(events) == 0 || events[0] != "void" {
-		t.Errorf("the events are %v, want \"void\" first", events)
+		t.Errorf(`events = %v, want "void" first`, events)
 	}
 }
 
@@ -126,14 +127,15 @@ func TestReplay_MustReachTheHighestKnownIndex(t *testing.T) {
 			recoveredFrom(t, 0), datadir.RecoverGroup(&c.loaded, c.mark, false),
 		}, noQuarantine)
 		if err == nil != c.complete {
-			t.Errorf("%+v, low watermark %d: %v", c.loaded, c.mark, err)
+			t.Errorf("snapshot %+v, low watermark %d: finishRecovery() = %v, want success=%v",
+				c.loaded, c.mark, err, c.complete)
 		}
 	}
 	bad := datadir.RecoverGroup(&snapshot.Loaded{Group: 1, MustReach: 1}, 0, false)
 	worse := datadir.RecoverGroup(&snapshot.Loaded{Group: 2, MustReach: 1}, 0, false)
 	err := finishRecovery([]*datadir.GroupRecovery{bad, worse}, noQuarantine)
 	if one, ok := err.(interface{ Unwrap() []error }); !ok || len(one.Unwrap()) != 2 {
-		t.Errorf("of two that are incomplete one is named: %v", err)
+		t.Errorf("finishRecovery() = %v, want one error for each of the two incomplete groups", err)
 	}
 }
 
@@ -145,7 +147,7 @@ func TestReplay_PartitionIsQuarantinedOnlyIfTheMetaGroupIsComplete(t *testing.T)
 	}
 	apart := func(int, error) error { return nil }
 	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, apart); err != nil {
-		t.Errorf("not set apart: %v", err)
+		t.Errorf("finishRecovery() = %v, want nil because the partition can be quarantined", err)
 	}
 	if err := finishRecovery([]*datadir.GroupRecovery{incomplete(0), incomplete(1)}, apart); err == nil {
 		t.Error("finishRecovery succeeded with an incomplete meta group, want an error")
@@ -153,6 +155,6 @@ func TestReplay_PartitionIsQuarantinedOnlyIfTheMetaGroupIsComplete(t *testing.T)
 	refused := func(int, error) error { return errors.New("nobody else has it") }
 	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil ||
 		!strings.Contains(err.Error(), "nobody else has it") {
-		t.Errorf("finishRecovery error = %v, want the error of the callback", err)
+		t.Errorf("finishRecovery() = %v, want the callback's error", err)
 	}
 }

@@ -51,12 +51,12 @@ func fillByItself(t *testing.T, policy wal.SyncPolicy) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		if err != nil {
-			t.Fatalf("write %d, %d refusals: %v", i, refused, err)
+			t.Fatalf("write %d failed (%d rejections so far): %v", i, refused, err)
 		}
 		m.model(model)
 	}
 	if n.snapshots.Status().Written == 0 {
-		t.Error("no snapshot was written: the disk is too large to prove anything")
+		t.Error("test setup: the disk is so large that no snapshot was needed")
 	}
 	closeNode(t, n)
 	holds(t, disk, policy, canonical(model))
@@ -100,7 +100,7 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 		}
 	}
 	if free, _, limited := n.log.FreeBytes(); !errors.Is(err, wal.ErrNoSpace) || !limited || free > 100 {
-		t.Fatalf("%v, %d bytes of the log are free", err, free)
+		t.Fatalf("last write returned %v with %d free log bytes, want ErrNoSpace and at most 100", err, free)
 	}
 	disk.SetLimit(disk.Used() + 2*40_000) // enough for two snapshots of 20 keys
 	s.clear()
@@ -110,7 +110,7 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 		}
 	}
 	if err != nil {
-		t.Errorf("ten minutes after there is space for snapshots: %v", err)
+		t.Errorf("writes still fail ten minutes after space was freed for snapshots: %v", err)
 	}
 	closeNode(t, n)
 	holds(t, disk, policy, canonical(model))
@@ -134,7 +134,7 @@ func TestReservedSpace_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T
 		}
 		for i, n := range c.nodes {
 			if n.snapshots.Status().Written == 0 {
-				t.Errorf("node %d has written no snapshot: its disk is too large to prove anything", i)
+				t.Errorf("test setup: the disk of node %d is so large that no snapshot was needed", i)
 			}
 		}
 		c.holdEverywhere(want)
@@ -151,7 +151,7 @@ func TestReservedSpace_IsLeftFreeByTheLog(t *testing.T) {
 	appended := int64(n.log.Stats().RecordBytes)
 	before := n.files.ReservedBytesAt(appended)
 	if before < 2*min(appended, n.set.Limiter.Usage.Used()) {
-		t.Errorf("%d bytes are left free for two snapshots of %d", before, appended)
+		t.Errorf("ReservedBytesAt() = %d, want enough for two snapshots of %d bytes", before, appended)
 	}
 	snapshotNow(t, n)
 	mustPut(t, n, "key-0", "x")
@@ -162,7 +162,8 @@ func TestReservedSpace_IsLeftFreeByTheLog(t *testing.T) {
 		all += int64(len(readFile(t, n.opts.FS, path)))
 	}
 	if after > all/2+64<<10 || all == 0 {
-		t.Errorf("%d bytes are left free when snapshots of %d bytes are there already", after, all)
+		t.Errorf("ReservedBytesAt() = %d with %d bytes of snapshots on disk, want about half "+
+			"of that at most", after, all)
 	}
 	closeNode(t, n)
 }

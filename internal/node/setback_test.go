@@ -37,7 +37,7 @@ func (c *testCluster) awaitReason(i int, text string) {
 	suite.EventuallySucceeds(c.t, func() error {
 		health := status.Judge(c.nodes[i].status.ClusterStatus(c.t.Context()))
 		if health.Passes() || !strings.Contains(health.Line(), text) {
-			return fmt.Errorf("node %d says %q, want a failure with %q", i, health.Line(), text)
+			return fmt.Errorf("node %d reports %q, want a failure containing %q", i, health.Line(), text)
 		}
 		return nil
 	})
@@ -75,12 +75,12 @@ func TestSetBack_NodeIsRefusedAfterAllNodesHaveRestarted(t *testing.T) {
 						c.awaitReason(i, "was set back to an old copy")
 					}
 					if why := c.nodes[1].status.Detached(); why != peers.SetBackText {
-						t.Errorf("the node explains its state with %q, want %q", why, peers.SetBackText)
+						t.Errorf("Detached() = %q, want %q", why, peers.SetBackText)
 					}
 					c.put("key", "the others go on")
 					time.Sleep(10 * time.Second)
 					if ends, _ := c.nodes[0].gossip.BrokenLinks(); len(ends) > 0 {
-						t.Errorf("the refusal counts as a broken link to %v", ends)
+						t.Errorf("BrokenLinks() = %v, want none; a rejected node is not a broken link", ends)
 					}
 					c.stop(1)
 					c.start(1)
@@ -90,7 +90,7 @@ func TestSetBack_NodeIsRefusedAfterAllNodesHaveRestarted(t *testing.T) {
 				c.start(1)
 				c.settled(3)
 				if ids := c.nodes[0].network.Starts.SetBack(); len(ids) != 0 {
-					t.Errorf("with the current directory, %v still counts as set back", ids)
+					t.Errorf("after restoring the current directory, SetBack() = %v, want none", ids)
 				}
 			})
 		})
@@ -123,13 +123,13 @@ func TestSetBack_RefusedNodeElectsNoLeaderThatLacksItsWrites(t *testing.T) {
 		for range 2 {
 			time.Sleep(10 * time.Second)
 			if leader, _ := c.nodes[2].leaders.Get(1); !leader.IsZero() {
-				t.Fatalf("node %v leads, want no leader without the acknowledged write", leader)
+				t.Fatalf("node %v is the leader, want no leader while the acknowledged write is unavailable", leader)
 			}
 			c.stop(1)
 			c.start(1)
 		}
 		c.start(0)
-		suite.Eventually(t, "node 2 gets the write", func() bool {
+		suite.Eventually(t, "node 2 receives the write", func() bool {
 			return strings.Contains(contents(c.nodes[2]), "acknowledged")
 		})
 	})
@@ -151,7 +151,7 @@ func TestSetBack_HonestNodeIsNeverRefused(t *testing.T) {
 			time.Sleep(time.Second)
 			for i, n := range c.nodes {
 				if n != nil && len(n.network.Starts.SetBack()) > 0 {
-					t.Fatalf("%s: node %d reports a node that was set back", what, i)
+					t.Fatalf("%s: node %d falsely reports a rolled-back node", what, i)
 				}
 			}
 		}
@@ -164,10 +164,10 @@ func TestSetBack_HonestNodeIsNeverRefused(t *testing.T) {
 					return nil
 				})
 			})
-			restart("a power cut after that", c.hooks[1].clear)
+			restart("a power failure after that", c.hooks[1].clear)
 		}
-		restart("the file is damaged", func() { damage(t, c.disks[1], "data/"+datadir.StartsFile) })
-		restart("a start after that", func() {})
+		restart("the file is corrupt", func() { damage(t, c.disks[1], "data/"+datadir.StartsFile) })
+		restart("a restart after that", func() {})
 
 		c.stop(2)
 		for range 300 { // more than the startup history holds
@@ -176,7 +176,7 @@ func TestSetBack_HonestNodeIsNeverRefused(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		c.start(2)
-		restart("a peer has missed many starts", func() {})
+		restart("a peer has missed many restarts", func() {})
 		c.settled(3)
 	})
 }
@@ -249,7 +249,7 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 					c.awaitReason(2, "may have the only copy of acknowledged writes")
 					suite.Eventually(t, "the replica has halted", func() bool { return c.nodes[0].dir.IsHalted(1) })
 					if got := c.nodes[0].status.Stats().Cluster.Snapshots.Halted; got == 0 {
-						t.Error("the metric counts no halted replica")
+						t.Error("Snapshots.Halted = 0, want at least 1")
 					}
 					// Force an election that needs the vote of the rolled-back node.
 					c.stop(2)
@@ -260,20 +260,20 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 					}
 					time.Sleep(30 * time.Second)
 					if !strings.Contains(contents(c.nodes[0]), "acknowledged") {
-						t.Errorf("the halted replica holds %q, want the acknowledged write", contents(c.nodes[0]))
+						t.Errorf("the halted replica contains %q, want the acknowledged write", contents(c.nodes[0]))
 					}
 					if _, err := c.nodes[0].set.Reader.BeginRead(c.nodes[0].set.Partitions()[0],
 						wire.Local, 0, nil); err == nil {
-						t.Error("the halted replica serves reads")
+						t.Error("BeginRead on the halted replica succeeded, want an error")
 					}
 					c.stop(0)
 				}
 				if after := filesOf(t, c.disks[0], 1); !maps.Equal(after, before) {
-					t.Errorf("the snapshots are %v, want the unchanged %v",
+					t.Errorf("snapshot files = %v, want %v with unchanged contents",
 						slices.Sorted(maps.Keys(after)), slices.Sorted(maps.Keys(before)))
 				}
 				if after := files(t, c.disks[0], "log", ""); !slices.Contains(after, segments[0]) {
-					t.Errorf("the log has the files %v, want it to keep %s", after, segments[0])
+					t.Errorf("log files = %v, want them to include %s", after, segments[0])
 				}
 			})
 		})

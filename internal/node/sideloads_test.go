@@ -152,12 +152,14 @@ func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 	closeNode(t, n)
 	for _, crash := range c.crashes {
 		if report, err := datadir.Check(crash.disk, "data"); err != nil || report.Verdict != datadir.OK {
-			t.Fatalf("before %v: %v, %+v", crash.at, err, report.Findings)
+			t.Fatalf("crash before %v: Check returned error %v and findings %+v, want OK",
+				crash.at, err, report.Findings)
 		}
 		first := listsOn(t, crash.disk)
 		second := listsOn(t, crash.disk)
 		if first != second || !slices.Contains(states[crash.from:crash.to+1], first) {
-			t.Fatalf("before %v: found %q and then %q, want one of %q", crash.at, first, second, states[crash.from:crash.to+1])
+			t.Fatalf("crash before %v: two startups recovered %q and %q, want both to be the same one of %q",
+				crash.at, first, second, states[crash.from:crash.to+1])
 		}
 	}
 }
@@ -178,21 +180,21 @@ func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 	// Corrupt the newest snapshot of partition 1.
 	damage(t, damaged, slices.Max(files(t, damaged, "snapshots", ".snap")))
 	if got := listsOn(t, damaged.CrashClone(nil)); got != lists(n) {
-		t.Errorf("from the older snapshot: %q, want %q", got, lists(n))
+		t.Errorf("lists recovered from the older snapshot = %q, want %q", got, lists(n))
 	}
 	file := files(t, damaged, "sideloaded", ".snap")[0]
 	damage(t, damaged, file)
 	if err := refused(t, damaged); !strings.Contains(err.Error(), file) {
-		t.Errorf("the error does not name the file: %v", err)
+		t.Errorf("startup returned %v, want an error that names %s", err, file)
 	}
 	if report, err := datadir.Repair(damaged, "data", datadir.Options{Apply: true}); err != nil || report.Verdict != datadir.Damaged {
-		t.Fatalf("repair: %v, %+v", err, report)
+		t.Fatalf("Repair returned error %v and report %+v, want nil and a report of corruption", err, report)
 	}
 	listsOn(t, damaged)
 
 	growList(t, n, 1, 2)
 	snapshotNow(t, n)
 	if left := files(t, disk, "sideloaded", ""); len(left) > 0 {
-		t.Errorf("no snapshot needs %v", left)
+		t.Errorf("sideload files %v remain although no snapshot needs them", left)
 	}
 }

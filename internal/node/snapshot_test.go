@@ -34,7 +34,7 @@ func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
 			}
 			m.model(model)
 			if err := write(t, n, m); err != nil {
-				t.Fatalf("seed %d: %v", seed, err)
+				t.Fatalf("seed %d: write failed: %v", seed, err)
 			}
 			return
 		}
@@ -51,7 +51,7 @@ func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
 		most = n.log.Stats().Segments
 	}
 	if most > 8 {
-		t.Errorf("seed %d: the log still has %d segments after 8 rounds of snapshots", seed, most)
+		t.Errorf("seed %d: the log has %d segments after 8 rounds of snapshots, want at most 8", seed, most)
 	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
 	n = open(t, smallOptions(disk, wal.Always))
 	defer n.Close()
 	if got := contents(n); got != canonical(model) {
-		t.Errorf("seed %d: after a restart:\n%s\nwant\n%s", seed, got, canonical(model))
+		t.Errorf("seed %d: after a restart, node contains\n%s\nwant\n%s", seed, got, canonical(model))
 	}
 }
 
@@ -89,19 +89,22 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 			snapshotNow(t, n)
 		}
 		if got := changes.Load() - settled; got != 0 || n.log.Stats().Records != records {
-			t.Errorf("keeping %d: idle rounds make %d changes and %d records", keep, got, n.log.Stats().Records-records)
+			t.Errorf("keep=%d: idle rounds made %d file changes and appended %d records, want none",
+				keep, got, n.log.Stats().Records-records)
 		}
 		if st := n.log.Stats(); st.LiveBytes > 2*o.LogSegmentBytes {
-			t.Errorf("keeping %d: %d bytes of log are left of %d", keep, st.LiveBytes, before.LiveBytes)
+			t.Errorf("keep=%d: %d of %d log bytes remain, want at most two segments",
+				keep, st.LiveBytes, before.LiveBytes)
 		}
 		if got := len(files(t, disk, "snapshots", ".snap")); got != keep*len(n.set.Present()) {
-			t.Errorf("keeping %d: %d snapshot files of %d partitions", keep, got, len(n.set.Present()))
+			t.Errorf("keep=%d: found %d snapshot files for %d partitions, want keep files per partition",
+				keep, got, len(n.set.Present()))
 		}
 		closeNode(t, n)
 		o.FS = disk
 		n = open(t, o)
 		if got := contents(n); got != canonical(model) {
-			t.Errorf("keeping %d: after a restart:\n%s", keep, got)
+			t.Errorf("keep=%d: after a restart, node contains\n%s\nwant\n%s", keep, got, canonical(model))
 		}
 		closeNode(t, n)
 	}
@@ -132,7 +135,7 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	grown := func(when string, want bool) {
 		t.Helper()
 		if got := n.snapshots.LogHasGrown(); got != want {
-			t.Errorf("%s: a snapshot is asked for: %v, want %v", when, got, want)
+			t.Errorf("%s: LogHasGrown() = %v, want %v", when, got, want)
 		}
 	}
 	puts(15, same)
@@ -140,7 +143,7 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	restart()
 	grown("below the setting, after a restart", false)
 	puts(10, same)
-	grown("above the setting, over two lives", true)
+	grown("above the setting, across a restart", true)
 	restart()
 	grown("above the setting, replayed", true)
 	s.set(func(op vfs.Op) error {
@@ -152,12 +155,12 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	if err := n.snapshots.Write(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
-	grown("after a snapshot that failed", true)
+	grown("after a failed snapshot", true)
 	s.clear()
 	snapshotNow(t, n)
 	grown("after a snapshot", false)
 	restart()
-	grown("after a snapshot and a restart, with the log kept to fall back on", false)
+	grown("after a snapshot and a restart, with the old log retained as a fallback", false)
 	puts(15, same)
 	grown("15 writes later", false)
 	puts(10, same)
@@ -165,7 +168,7 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	snapshotNow(t, n)
 	puts(60, func(i int) string { return fmt.Sprint("key-", i) })
 	if used := n.set.Limiter.Usage.Used(); used < 40_000 {
-		t.Fatalf("%d bytes of data: the test proves nothing", used)
+		t.Fatalf("test setup: Used() = %d, want at least 40000", used)
 	}
 	snapshotNow(t, n)
 	puts(30, same)
@@ -196,7 +199,8 @@ func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
 				// The limit allows for the segments of the two rounds whose snapshots are retained,
 				// plus the spare segments.
 				if st := n.log.Stats(); st.Segments > 14 {
-					t.Errorf("node %d of %d: the log still has %d segments after 12 rounds; laggards: %v", i, nodes, st.Segments, n.log.GroupsBlockingTruncation())
+					t.Errorf("node %d of %d: the log has %d segments after 12 rounds, want at most 14; "+
+						"groups blocking truncation: %v", i, nodes, st.Segments, n.log.GroupsBlockingTruncation())
 				}
 			}
 		}
@@ -209,7 +213,7 @@ func TestCancelSnapshot_EndsTheRoundAndLosesNothing(t *testing.T) {
 	o.SnapshotRate = 1 // a round takes hours
 	n := open(t, o)
 	if n.snapshots.Cancel() {
-		t.Error("there was a snapshot to cancel")
+		t.Error("Cancel() = true with no snapshot running, want false")
 	}
 	model := fill(t, n, rand.New(rand.NewPCG(1, 2)), 100, map[string]string{})
 	done, err := n.snapshots.Start()
@@ -218,10 +222,10 @@ func TestCancelSnapshot_EndsTheRoundAndLosesNothing(t *testing.T) {
 	}
 	suite.Eventually(t, "a file is being written", func() bool { return len(files(t, disk, "snapshots", ".tmp")) > 0 })
 	if !n.snapshots.Cancel() {
-		t.Fatal("no snapshot was running")
+		t.Fatal("Cancel() = false with a snapshot running, want true")
 	}
 	if err := done(t.Context()); err != snapshots.ErrCancelled {
-		t.Errorf("result: %v", err)
+		t.Errorf("waiting for the canceled snapshot returned %v, want the cancellation error", err)
 	}
 	if status := n.snapshots.Status(); status.Running || status.Failed > 0 {
 		t.Errorf("Status() = %+v, want no running round and no failures", status)

@@ -36,6 +36,7 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	if free != len(all)-2 || len(n.set.Tables()) != len(all) {
-		t.Errorf("of %d partitions, %d are free during the write and %d after it", len(all), free, len(n.set.Tables()))
+		t.Errorf("of %d partitions, Tables() returned %d during the write and %d after it; want all but "+
+			"2, and then all", len(all), free, len(n.set.Tables()))
 	}
 }

@@ -52,7 +52,7 @@ func (c *testCluster) putOnce(key, value string) error {
 	case err := <-o.done:
 		return err
 	case <-time.After(time.Minute):
-		return errors.New("no answer within a minute")
+		return errors.New("no reply within a minute")
 	}
 }
 
@@ -74,10 +74,10 @@ func (c *testCluster) fillLogs(want map[string]string) {
 		case errors.Is(err, wal.ErrNoSpace):
 			refused[c.partitionOf(key)] = true
 		default:
-			c.t.Fatalf("write %d on full disks: %v", i, err)
+			c.t.Fatalf("write %d on full disks returned %v, want nil or ErrNoSpace", i, err)
 		}
 		if i > 20_000 {
-			c.t.Fatal("the logs take more than the disks")
+			c.t.Fatal("the logs still accept writes after 20000 writes to full disks")
 		}
 	}
 }
@@ -93,7 +93,8 @@ func (c *testCluster) readAll(want map[string]string) {
 				time.Sleep(10 * time.Millisecond)
 			}
 			if err != nil || got != value {
-				c.t.Fatalf("read of %s, level %v: %d bytes, %v", key, level, len(got), err)
+				c.t.Fatalf("read(%s, %v) = %d bytes, %v; want the %d bytes that were written",
+					key, level, len(got), err, len(value))
 			}
 		}
 	}
@@ -112,7 +113,7 @@ func (c *testCluster) read(key string, level wire.Consistency) (string, error) {
 		select {
 		case err = <-o.done:
 		case <-time.After(time.Minute):
-			err = errors.New("no answer within a minute")
+			err = errors.New("no reply within a minute")
 		}
 	}
 	if err != nil {
@@ -145,7 +146,7 @@ func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *tes
 			}
 			for i := range 20 {
 				if err := c.tryPut(fmt.Sprint("refused-", i), "x"); !errors.Is(err, wal.ErrNoSpace) {
-					t.Fatalf("a write on full disks: %v", err)
+					t.Fatalf("write on full disks returned %v, want ErrNoSpace", err)
 				}
 			}
 			// One node restarts on its full disk and the others hold an election, which must store terms and votes.
@@ -159,7 +160,7 @@ func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *tes
 			c.start(0)
 			for key, value := range want {
 				if got := c.get(key); got != value {
-					t.Fatalf("%s is %d bytes", key, len(got))
+					t.Fatalf("get(%q) = %d bytes, want the %d bytes that were written", key, len(got), len(value))
 				}
 			}
 			for i := range c.nodes {
@@ -186,7 +187,7 @@ func TestFullDisk_CompletelyFullLogDoesNotStopReads(t *testing.T) {
 	keptLeaders := false
 	for deadline := time.Now().Add(3 * time.Minute); !keptLeaders && !t.Failed(); {
 		if time.Now().After(deadline) {
-			t.Fatal("a group has lost its leader in each attempt")
+			t.Fatal("a group lost its leader in every attempt")
 		}
 		bubble.Run(t, "attempt", func(t *testing.T) { keptLeaders = readWithoutRoom(t) })
 	}
@@ -240,7 +241,7 @@ func readWithoutRoom(t *testing.T) bool {
 			n.log.Kick()
 		}
 	}
-	suite.Eventually(t, "all know that all are full, and no leadership moves", func() bool {
+	suite.Eventually(t, "all nodes know that all disks are full, and leadership is stable", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			known := 0
 			for _, id := range c.ids {
@@ -314,14 +315,14 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 			want[key] = strings.Repeat("x", 1000)
 			c.put(key, want[key])
 		}
-		suite.Eventually(t, "it leads nothing", func() bool {
+		suite.Eventually(t, "the full node leads no partition", func() bool {
 			return !slices.ContainsFunc(full.set.Present(), full.set.Reader.Leads)
 		})
 		for round := range 300 { // more than the log's reserved space
 			key := fmt.Sprint("on-", round)
 			want[key] = strings.Repeat("y", 1000)
 			if err := c.tryPut(key, want[key]); err != nil {
-				t.Fatalf("write %d beside a full disk: %v", round, err)
+				t.Fatalf("write %d failed while one node's disk is full: %v", round, err)
 			}
 		}
 		c.readAll(want)
@@ -329,7 +330,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 			t.Errorf("a local read returned %q, want \"before\"", got)
 		}
 		c.emptyDisk(i)
-		suite.Eventually(t, "it leads again", func() bool { return leadsItsShare(full) })
+		suite.Eventually(t, "the node leads again", func() bool { return leadsItsShare(full) })
 		c.holdEverywhere(want)
 	})
 }

@@ -47,7 +47,7 @@ func (c *testCluster) failSnapshotsOf(number int) {
 	for _, hook := range c.hooks {
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpCreate && strings.Contains(op.Name, name) {
-				return errors.New("no snapshot of the new number")
+				return errors.New("injected snapshot failure")
 			}
 			return nil
 		})
@@ -102,14 +102,15 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 		c.restartAll()
 		for key, value := range want {
 			if got := c.get(key); got != value {
-				t.Errorf("%s is %q, not %q", key, got, value)
+				t.Errorf("get(%q) = %q, want %q", key, got, value)
 			}
 		}
 		for _, hook := range c.hooks {
 			hook.clear()
 		}
 		for i, n := range c.nodes {
-			suite.Eventually(t, fmt.Sprintf("node %d has each key once, and all snapshots", i), func() bool {
+			suite.Eventually(t, fmt.Sprintf("node %d has each key once and has written all snapshots",
+				i), func() bool {
 				return n.Keys() == int64(len(want)) && !n.set.Partitions()[0].Splits.LogNeeded()
 			})
 		}
@@ -185,7 +186,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 		}
 		for i, n := range c.nodes {
 			if n.set.Slots().Load().Len() > into || n.splitter.ReservedBytes() > 0 {
-				t.Fatalf("the split has not waited on node %d", i)
+				t.Fatalf("the split began on node %d, want it to wait for free memory", i)
 			}
 		}
 		for _, n := range c.nodes {
@@ -221,7 +222,7 @@ func (c *testCluster) backUpAtOneMoment() (all map[string]string) {
 			_, entries := entriesOf(c.t, readAll(c.t, n, info))
 			for key, value := range entries {
 				if _, twice := all[key]; twice {
-					c.t.Fatalf("%q is in two files", key)
+					c.t.Fatalf("key %q appears in two backup files", key)
 				}
 				all[key] = value
 			}
@@ -256,7 +257,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		expect := func(when string, want map[string]string) {
 			t.Helper()
 			if got := c.backUpAtOneMoment(); canonical(got) != canonical(want) {
-				t.Errorf("%s, a backup has\n%s\nwant\n%s", when, canonical(got), canonical(want))
+				t.Errorf("%s, backup contains\n%s\nwant\n%s", when, canonical(got), canonical(want))
 			}
 			for i, n := range c.nodes {
 				suite.Eventually(t, fmt.Sprintf("%s, node %d counts %d keys", when, i, len(want)), func() bool {
@@ -290,7 +291,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		expect("after FLUSHALL", want)
 
 		if !c.leader(0).set.Partitions()[0].Splits.HasMovedKeys() {
-			t.Fatal("the moved keys were deleted too early for this test")
+			t.Fatal("test setup: the moved keys were deleted too early")
 		}
 		close(mayDrop)
 		c.divided(0, into)

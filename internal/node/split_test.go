@@ -99,19 +99,19 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 		}
 		for key, value := range want {
 			if got := c.get(key); got != value {
-				t.Errorf("%s is %q, not %q", key, got, value)
+				t.Errorf("get(%q) = %q, want %q", key, got, value)
 			}
 			if c.partitionOf(key) == into {
 				moved++
 			}
 		}
 		if moved == 0 {
-			t.Error("no key has moved")
+			t.Error("no key moved to the new partition")
 		}
 		c.holdEverywhere(want)
 		for i, n := range c.nodes {
 			if keys := n.Keys(); keys != int64(len(want)) {
-				t.Errorf("node %d has %d keys, not %d", i, keys, len(want))
+				t.Errorf("node %d: Keys() = %d, want %d", i, keys, len(want))
 			}
 		}
 
@@ -163,7 +163,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 			c.holdEverywhere(want)
 			for key, value := range want {
 				if got := c.get(key); got != value {
-					t.Errorf("%s is %q, not %q", key, got, value)
+					t.Errorf("get(%q) = %q, want %q", key, got, value)
 				}
 			}
 			for i := range c.nodes {
@@ -200,7 +200,7 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 		c.holdEverywhere(want)
 		for _, n := range c.nodes {
 			if got := len(n.meta.View().Placements); got != into+1 {
-				t.Errorf("%d placements", got)
+				t.Errorf("the meta state has %d placements, want %d", got, into+1)
 			}
 		}
 		for i := range 300 {
@@ -228,7 +228,7 @@ func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 			t.Error(err)
 		}
 		if got := c.get("key"); got != "" {
-			t.Errorf("after the flush: %q", got)
+			t.Errorf("after Flush, get(key) = %q, want no value", got)
 		}
 	})
 }
@@ -261,11 +261,12 @@ func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) 
 			o.Partitions = 0
 			n := open(t, o)
 			if got := contents(n); got != canonical(want) || report.Keys != int64(len(want)) {
-				t.Errorf("complete %v: %+v:\n%s", complete, report, got)
+				t.Errorf("complete=%v: report = %+v and node contains\n%s\nwant\n%s",
+					complete, report, got, canonical(want))
 			}
 			for key, value := range want {
 				if got := lookUp(n.set.Partition([]byte(key)), key); got != value {
-					t.Errorf("complete %v: %s is %q", complete, key, got)
+					t.Errorf("complete=%v: key %s = %q, want %q", complete, key, got, value)
 				}
 			}
 			mustPut(t, n, "later", "x")
@@ -318,7 +319,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 
 		id := g.Configuration().ReplicaOn(n.dir.Node)
 		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, id, budget.Size()+1, offered); err != memory.ErrNoRoom {
-			t.Fatalf("an offer that exceeds the container gets %v, want %v", err, memory.ErrNoRoom)
+			t.Fatalf("ReceiveOffer of a snapshot larger than the memory budget = %v, want %v", err, memory.ErrNoRoom)
 		}
 
 		// Simulate a power failure after the replica has started, but before the log has recorded

@@ -43,13 +43,13 @@ func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *te
 			t.Error("the node with the stalled disk is still the leader")
 		}
 		if got := c.get("k"); got != "after" {
-			t.Errorf("read %q", got)
+			t.Errorf("while the disk is stalled, get(k) = %q, want %q", got, "after")
 		}
 		hook.clear()
 		let()
-		suite.Eventually(t, "it leads again", func() bool { return leadsItsShare(stuck) })
+		suite.Eventually(t, "the node leads again", func() bool { return leadsItsShare(stuck) })
 		if got := c.get("k"); got != "after" {
-			t.Errorf("read %q", got)
+			t.Errorf("after the disk recovered, get(k) = %q, want %q", got, "after")
 		}
 	})
 }

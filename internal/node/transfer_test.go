@@ -23,7 +23,7 @@ func (c *testCluster) transfer(asked *Node, partition int, to *Node) (reply wire
 	c.t.Helper()
 	request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID.String(), Partition: &partition}
 	// A transfer fails while an election is in progress.
-	suite.Eventually(c.t, "the transfer is possible", func() bool {
+	suite.Eventually(c.t, "the transfer succeeds", func() bool {
 		text, err := asked.Admin(c.t.Context(), request.Append(nil))
 		if err != nil {
 			c.t.Log(err)
@@ -54,7 +54,7 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 				}
 			}
 			if !stayed {
-				t.Fatalf("node %d has led partition 1 no longer after each of %d transfers", i, attempts)
+				t.Fatalf("node %d lost the leadership of partition 1 after each of %d transfers", i, attempts)
 			}
 			idle := false
 			for range attempts {
@@ -63,7 +63,7 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 				}
 			}
 			if !idle {
-				t.Error("a transfer to who leads changed something each time")
+				t.Error("a transfer to the current leader reported Changed on every attempt, want false")
 			}
 		}
 	})
@@ -74,7 +74,7 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 func (c *testCluster) staysAt(number int, asked, to *Node) bool {
 	// A new cluster is still moving its leaders. A node that knows only the former leader would not
 	// perform the transfer.
-	suite.Eventually(c.t, "the asked node knows the leader", func() bool {
+	suite.Eventually(c.t, "the requested node knows the leader", func() bool {
 		known, _ := asked.leaders.Get(partition.GroupID(number))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
 		return !known.IsZero() && leader.set.Reader.Leads(leader.set.Partitions()[number])
@@ -104,7 +104,7 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 		}
 		// All groups may briefly be without a leader, in which case HandOver has nothing to do.
 		// Require at least one leader.
-		suite.Eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {
+		suite.Eventually(t, "HandOver returns immediately although nodes lead groups", func() bool {
 			left := 0
 			leads := 0
 			for _, n := range c.nodes {
@@ -147,7 +147,7 @@ func TestTransfer_ToANodeWithoutAReplicaIsNotWorthARetryAtAnyNode(t *testing.T) 
 		// Expect one rejection from the leader itself, and at least one that was forwarded by
 		// another node.
 		if refusals < 2 {
-			t.Errorf("%d refusals", refusals)
+			t.Errorf("%d transfers were rejected, want at least 2", refusals)
 		}
 	})
 }

@@ -62,7 +62,7 @@ func (c *testCluster) wantAllEqual(st *wire.ClusterStatus) {
 	c.t.Helper()
 	for _, p := range st.Partitions {
 		if v := p.Verification; len(v.Checked) != 3 || len(v.Differing) > 0 {
-			c.t.Errorf("partition %d has the result %+v, want three equal replicas", p.Number, v)
+			c.t.Errorf("partition %d: Verification = %+v, want three equal replicas", p.Number, v)
 		}
 	}
 }
@@ -89,10 +89,10 @@ func (c *testCluster) wantProblem(text string) {
 		}
 		health := status.Judge(n.status.ClusterStatus(c.t.Context()))
 		if health.Passes() || !strings.Contains(health.Line(), text) {
-			c.t.Errorf("node %d says %q, want a failure with %q", i, health.Line(), text)
+			c.t.Errorf("node %d reports %q, want a failure containing %q", i, health.Line(), text)
 		}
 		if got := n.status.Stats().Cluster.Partitions.Differing; got != 1 {
-			c.t.Errorf("node %d counts %d differing partitions, want 1", i, got)
+			c.t.Errorf("node %d: Partitions.Differing = %d, want 1", i, got)
 		}
 	}
 }
@@ -128,19 +128,20 @@ func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
 				c.settled(3)
 				c.wantProblem(problem)
 				if got := lookUp(c.nodes[bad].set.Partitions()[number], "key"); got != "wrong" {
-					t.Fatalf("the changed replica has %q before anybody has asked for a repair", got)
+					t.Fatalf("the divergent replica has the value %q, want it unchanged until a "+
+						"repair is requested", got)
 				}
 
 				before := c.nodes[0].meta.View().Placements[number].Verification.Index
 				c.administer(wire.AdminRequest{Op: wire.AdminReplace, Partition: &number, Node: c.ids[bad].String()})
-				suite.Eventually(t, "the new replica is compared without a request", func() bool {
+				suite.Eventually(t, "the new replica is verified automatically", func() bool {
 					return c.nodes[0].meta.View().Placements[number].Verification.Index > before
 				})
 				c.settled(3)
 				st := c.nodes[0].status.ClusterStatus(t.Context())
 				c.wantAllEqual(st)
 				if health := status.Judge(st); !health.Passes() {
-					t.Errorf("after the repair, the status is %q", health.Line())
+					t.Errorf("after the repair, health = %q, want it to pass", health.Line())
 				}
 				c.holdEverywhere(map[string]string{"key": "right"})
 			})
@@ -159,7 +160,7 @@ func TestVerify_SilentReplicaIsNeitherEqualNorDifferent(t *testing.T) {
 		for _, p := range c.verify().Partitions {
 			v := p.Verification
 			if len(v.Checked) != 2 || len(v.Differing) > 0 || v.Unchecked[0].Node != c.ids[2].String() {
-				t.Errorf("partition %d has the result %+v, want two hashes and none from node 2", p.Number, v)
+				t.Errorf("partition %d: Verification = %+v, want two equal hashes and node 2 unchecked", p.Number, v)
 			}
 		}
 
@@ -234,7 +235,7 @@ func TestVerify_ScheduleSurvivesRestartsAndIsQuietInBetween(t *testing.T) {
 		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "40s"})
 		for restarts := 0; c.nodes[0].meta.View().VerifyRound == 0; restarts++ {
 			if restarts == 5 {
-				t.Fatal("no round has started, because no process has run for a whole interval")
+				t.Fatal("no round has started after 5 restarts, want the schedule to survive restarts")
 			}
 			time.Sleep(15 * time.Second)
 			for i := range c.nodes {
@@ -257,7 +258,7 @@ func TestVerify_ScheduleSurvivesRestartsAndIsQuietInBetween(t *testing.T) {
 		before := indexes()
 		time.Sleep(time.Minute)
 		if after := indexes(); after != before {
-			t.Errorf("the logs of an idle cluster have grown by %d entries", after-before)
+			t.Errorf("the logs of an idle cluster grew by %d entries, want 0", after-before)
 		}
 	})
 }
@@ -282,7 +283,7 @@ func TestVerify_LostMarkerIsProposedAgain(t *testing.T) {
 		}
 		c.wantAllEqual(c.verify())
 		if !lost.Load() {
-			t.Error("no marker was lost, so the test proves nothing")
+			t.Error("test setup: no marker was lost")
 		}
 	})
 }

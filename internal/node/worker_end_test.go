@@ -41,7 +41,7 @@ func TestWorker_RequestsFailImmediatelyAfterTheWorkerHasEnded(t *testing.T) {
 				Type: raftpb.MsgHeartbeat.Enum(), To: &st.Replica, From: proto.Uint64(99), Term: proto.Uint64(st.Term + 1), Commit: proto.Uint64(1 << 40),
 			}})
 		})
-		suite.Eventually(t, "the worker has ended", func() bool {
+		suite.Eventually(t, "the Raft loop has exited", func() bool {
 			select {
 			case <-n.loop.Done():
 				return true
@@ -55,18 +55,18 @@ func TestWorker_RequestsFailImmediatelyAfterTheWorkerHasEnded(t *testing.T) {
 		go func() {
 			defer close(answered)
 			if _, err := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome()); !errors.Is(err, wal.ErrClosed) {
-				t.Errorf("a write: %v", err)
+				t.Errorf("Submit() = %v, want ErrClosed", err)
 			}
 			for _, level := range []wire.Consistency{wire.Linearizable, wire.Bounded, wire.SessionReads} {
 				if _, err := n.set.Reader.BeginRead(p, level, map[bool]uint64{true: 1 << 60}[level == wire.SessionReads], newOutcome()); !errors.Is(err, wal.ErrClosed) {
-					t.Errorf("a read, %v: %v", level, err)
+					t.Errorf("BeginRead(%v) = %v, want ErrClosed", level, err)
 				}
 			}
 			if n.loop.DoAndWait(func() {}) || n.loop.Do(func() {}) {
-				t.Error("the worker does something")
+				t.Error("Do or DoAndWait returned true after the loop exited, want false")
 			}
 			if _, err := n.meta.Propose(t.Context(), &meta.Report{}); !errors.Is(err, nodeapi.ErrClosed) {
-				t.Errorf("a command to the meta group: %v", err)
+				t.Errorf("meta.Propose() = %v, want ErrClosed", err)
 			}
 		}()
 		select {

@@ -24,7 +24,8 @@ func TestCursor_SurvivesConversionToANumberInEveryPartition(t *testing.T) {
 						native, version, cursor, limit)
 				}
 				if got := nativeCursor(cursor); got != native {
-					t.Fatalf("version %d: %#x came back as %#x", version, native, got)
+					t.Fatalf("version %d: the round trip of cursor %#x returned %#x, want it unchanged",
+						version, native, got)
 				}
 			}
 		}

@@ -135,7 +135,7 @@ func (l *KeyList) Size() int { return len(l.encoded.Buf) }
 func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 	const step = 16 << 10
 	if limit > 0 && int64(l.Size()) > limit {
-		return resp.Errf("the keys that match exceed output-limit (%d bytes): use SCAN", limit)
+		return resp.Errf("the matching keys exceed output-limit (%d bytes); use SCAN instead", limit)
 	}
 	missing := 2*(l.Size()+extra)/step*step - l.charged
 	if missing <= 0 {

@@ -21,6 +21,6 @@ func TestKeyList_RemoveRepeatsLeavesEachKeyOnce(t *testing.T) {
 	var w resp.Writer
 	list.Write(&w)
 	if want := "*4\r\n$0\r\n\r\n$1\r\na\r\n$1\r\nb\r\n$7\r\n$1\r\nb\r\n\r\n"; string(w.Buf) != want {
-		t.Errorf("the reply is %q, want %q", w.Buf, want)
+		t.Errorf("reply = %q, want %q", w.Buf, want)
 	}
 }

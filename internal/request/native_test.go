@@ -25,14 +25,14 @@ func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
 		InStream: true, NamesPredecessor: true, PredecessorPartition: 3,
 	}
 	if r.Options != want {
-		t.Errorf("with flags: got %+v, want %+v", r.Options, want)
+		t.Errorf("with flags: Options = %+v, want %+v", r.Options, want)
 	}
 
 	frame.Flags = 0
 	frame.OpFlags = wire.WriteIfPresent // the same bit as wire.CommandAwait
 	r.SetFrame(&frame)
 	if want := (Options{Native: true, DeclaresWrite: true}); r.Options != want || r.Level != wire.Linearizable {
-		t.Errorf("without flags: got %+v at the level %d, want %+v", r.Options, r.Level, want)
+		t.Errorf("without flags: Options = %+v and Level = %d, want %+v and Linearizable", r.Options, r.Level, want)
 	}
 }
 
@@ -42,11 +42,11 @@ func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 	c.Set(&Request{Form: NativeQuery, Query: &Query{Code: wire.OpScan, Scan: wire.ScanBody{Prefix: input}}})
 	clear(input)
 	if got := string(c.Query.Scan.Prefix); got != "shop:" {
-		t.Errorf("the prefix is %q", got)
+		t.Errorf(`after the input was cleared, the copied prefix = %q, want "shop:"`, got)
 	}
 	c.Set(&Request{})
 	if c.Query != nil {
-		t.Error("the copy of a command has kept the earlier query")
+		t.Error("after copying a request without a query, Query is still set, want nil")
 	}
 }
 

@@ -19,7 +19,7 @@ func TestCrossPartitionScripts_RemembersEachScriptForAMinute(t *testing.T) {
 		{"late", 90_000, false},
 	} {
 		if got := c.Has([]byte(test.name), start+test.afterMs); got != test.want {
-			t.Errorf("%s after %d ms: %v, want %v", test.name, test.afterMs, got, test.want)
+			t.Errorf("Has(%q) after %d ms = %v, want %v", test.name, test.afterMs, got, test.want)
 		}
 	}
 }

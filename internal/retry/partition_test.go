@@ -49,17 +49,17 @@ func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 		near    string
 		want    []string // every acceptable result
 	}{
-		{"the leader", Well, Well, Well, "b", false, "", []string{"b"}},
-		{"the leader, although it is silent", Well, Silent, Well, "b", false, "", []string{"b"}},
-		{"the leader, although it is down: who leads now is to be asked, not guessed", Well, Down, Well, "b", false, "", []string{"b"}},
-		{"a replica that is not down, while nobody leads", Down, Silent, Down, "", false, "", []string{"b"}},
+		{"leader", Well, Well, Well, "b", false, "", []string{"b"}},
+		{"leader even if it is silent", Well, Silent, Well, "b", false, "", []string{"b"}},
+		{"leader even if it is down", Well, Down, Well, "b", false, "", []string{"b"}},
+		{"connected replica if there is no leader", Down, Silent, Down, "", false, "", []string{"b"}},
 		{"nobody", Down, Down, Down, "", false, "", []string{"nobody"}},
-		{"any replica", Well, Well, Well, "b", true, "", []string{"a", "b", "c"}},
-		{"one that is well", Silent, Down, Well, "b", true, "", []string{"c"}},
-		{"a near one", Well, Well, Well, "b", true, "a", []string{"a"}},
-		{"a far one, because the near one is not well", Silent, Well, Well, "b", true, "a", []string{"b", "c"}},
-		{"the leader, because no replica is well", Silent, Silent, Down, "b", true, "", []string{"b"}},
-		{"a silent one, because no replica is well and nobody leads", Silent, Down, Down, "", true, "", []string{"a"}},
+		{"relaxed read uses any replica", Well, Well, Well, "b", true, "", []string{"a", "b", "c"}},
+		{"relaxed read uses a healthy replica", Silent, Down, Well, "b", true, "", []string{"c"}},
+		{"relaxed read prefers a near replica", Well, Well, Well, "b", true, "a", []string{"a"}},
+		{"relaxed read skips an unhealthy near replica", Silent, Well, Well, "b", true, "a", []string{"b", "c"}},
+		{"leader if no replica is healthy", Silent, Silent, Down, "b", true, "", []string{"b"}},
+		{"silent replica as a last resort", Silent, Down, Down, "", true, "", []string{"a"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			pa, pb, pc := peers()
@@ -83,7 +83,7 @@ func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 				}
 			}
 			if len(got) != len(c.want) {
-				t.Errorf("only ever %v", got)
+				t.Errorf("Pick() returned only %v, want each of %v", got, c.want)
 			}
 		})
 	}
@@ -99,7 +99,7 @@ func TestPick_RotatesThroughReplicasWithoutALeader(t *testing.T) {
 		got += p.Pick(false, &rotation, nil, (*peer).how).name
 	}
 	if got != "bcabca" {
-		t.Error(got)
+		t.Errorf("Pick() returned the nodes in the order %q, want %q", got, "bcabca")
 	}
 }
 
@@ -128,20 +128,21 @@ func TestRefusal_NamesTheLeader(t *testing.T) {
 		elsewhere, changed bool
 		then               *peer
 	}{
-		{"another one leads", a, a, b, true, true, b},
-		{"nobody was known to", nil, a, b, true, true, b},
-		{"it names itself", a, a, a, false, false, a},
-		{"another request has been told already", b, a, b, true, false, b},
-		{"it knows of nobody, and was the leader", a, a, nil, false, true, nil},
-		{"it knows of nobody, and another one is known", b, a, nil, true, false, b},
-		{"nobody knows of anybody", nil, a, nil, false, false, nil},
-		{"it names a third", b, a, c, true, true, c},
+		{"another node is the leader", a, a, b, true, true, b},
+		{"no leader was known", nil, a, b, true, true, b},
+		{"the node names itself", a, a, a, false, false, a},
+		{"the redirect is already known", b, a, b, true, false, b},
+		{"the former leader names no leader", a, a, nil, false, true, nil},
+		{"a follower names no leader", b, a, nil, true, false, b},
+		{"neither side knows a leader", nil, a, nil, false, false, nil},
+		{"a follower names a third node", b, a, c, true, true, c},
 	} {
 		var p Partition[peer]
 		p.Set(x.leader, 3, []*peer{a, b, c}, nil)
 		elsewhere, changed := p.Redirect(x.from, x.says)
 		if elsewhere != x.elsewhere || changed != x.changed || p.Leader() != x.then || p.Moved() != x.changed {
-			t.Errorf("%s: elsewhere %v, changed %v, leader %v", x.name, elsewhere, changed, p.Leader())
+			t.Errorf("%s: Redirect() = %v, %v with leader %v and Moved() = %v, want %v, %v with leader %v",
+				x.name, elsewhere, changed, p.Leader(), p.Moved(), x.elsewhere, x.changed, x.then)
 		}
 	}
 }
@@ -159,17 +160,17 @@ func TestPick_TopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
 		term    uint64
 		want    *peer
 	}{
-		{"a later term", a, 3, false, 4, b},
-		{"a later term, although a node was named meanwhile", a, 3, true, 4, b},
-		{"the same term", a, 3, false, 3, b},
-		{"the same term, but a node was named meanwhile", a, 3, true, 3, a},
-		{"an earlier term", a, 3, false, 2, a},
+		{"later term", a, 3, false, 4, b},
+		{"later term after a redirect", a, 3, true, 4, b},
+		{"same term", a, 3, false, 3, b},
+		{"same term after a redirect", a, 3, true, 3, a},
+		{"earlier term", a, 3, false, 2, a},
 		{"no term", a, 3, false, 0, a},
 		{"no term on either side", a, 0, true, 0, b},
-		{"the same term, and the node that was named is dead", dead, 3, true, 3, b},
-		{"the same term, and the node that was named is silent", silent, 3, true, 3, b},
-		{"an earlier term, although the leader is dead: the topology knows nothing newer", dead, 3, false, 2, dead},
-		{"an earlier term, but the leader is not part of the cluster any more", gone, 3, true, 2, b},
+		{"same term after a redirect to a node that is down", dead, 3, true, 3, b},
+		{"same term after a redirect to a silent node", silent, 3, true, 3, b},
+		{"earlier term, and the known leader is down", dead, 3, false, 2, dead},
+		{"earlier term, but the known leader has left the cluster", gone, 3, true, 2, b},
 	} {
 		var old, p Partition[peer]
 		old.Set(x.old, x.oldTerm, nil, nil)
@@ -180,7 +181,8 @@ func TestPick_TopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
 		p.Set(b, x.term, nil, nil)
 		p.KeepNewer(&old, (*peer).isNamed, (*peer).how)
 		if p.Leader() != x.want || (x.want == a && (p.term != x.oldTerm || p.moved != x.moved)) {
-			t.Errorf("%s: %v of term %d", x.name, p.Leader(), p.term)
+			t.Errorf("%s: after KeepNewer, leader = %v in term %d, want leader %v",
+				x.name, p.Leader(), p.term, x.want)
 		}
 	}
 }
@@ -191,20 +193,20 @@ func TestPick_SilentNodeIsLeftOnlyForOneThatServes(t *testing.T) {
 	var p Partition[peer]
 	p.Set(a, 1, []*peer{a, b, c}, nil)
 	if p.Elsewhere(false, a, (*peer).how) {
-		t.Error("it leads")
+		t.Error("Elsewhere() = true while the silent node is the leader, want false")
 	}
 	if !p.Elsewhere(true, a, (*peer).how) {
-		t.Error("others have the data")
+		t.Error("Elsewhere() = false for a relaxed read with healthy replicas, want true")
 	}
 	p.Redirect(a, b)
 	if !p.Elsewhere(false, a, (*peer).how) {
-		t.Error("another one leads")
+		t.Error("Elsewhere() = false after a redirect to another leader, want true")
 	}
 	if b.health = Down; p.Elsewhere(false, a, (*peer).how) {
-		t.Error("but cannot be reached")
+		t.Error("Elsewhere() = true while the new leader is down, want false")
 	}
 	if b.health, c.health = Silent, Silent; p.Elsewhere(true, a, (*peer).how) != true {
-		t.Error("the leader can be reached")
+		t.Error("Elsewhere() = false for a relaxed read with a connected leader, want true")
 	}
 }
 
@@ -215,10 +217,10 @@ func TestPick_AsksForNothingButTheLeaderOnTheHotPath(t *testing.T) {
 	var rotation uint32
 	if n := testing.AllocsPerRun(100, func() {
 		if p.Pick(false, &rotation, nil, nil) != a {
-			t.Error("not the leader")
+			t.Error("Pick() did not return the leader")
 		}
 	}); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("Pick() made %v allocations, want 0", n)
 	}
 }
 
@@ -237,7 +239,7 @@ func TestPick_LeaderIsFollowed(t *testing.T) {
 		ask := func() bool {
 			n := p.Pick(false, &rotation, nil, (*peer).how)
 			if n == nil {
-				t.Fatal("nobody to ask")
+				t.Fatal("Pick() = nil, want a node")
 			}
 			if n.health != Well {
 				return false
@@ -289,6 +291,6 @@ func TestPick_LeaderIsFollowed(t *testing.T) {
 			}
 			refresh(rapid.SampledFrom(up).Draw(t, "asked"))
 		}
-		t.Fatalf("asks %v, and %v leads", p.Leader(), leaders[len(leaders)-1])
+		t.Fatalf("after four attempts, Leader() = %v, want %v", p.Leader(), leaders[len(leaders)-1])
 	})
 }

@@ -28,13 +28,14 @@ func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing
 			for range rapid.IntRange(0, 200).Draw(t, "begin") {
 				if s.Full() {
 					if s.Outstanding() != Window {
-						t.Fatalf("full with %d of %d", s.Outstanding(), Window)
+						t.Fatalf("Full() = true with %d outstanding writes, want %d", s.Outstanding(), Window)
 					}
 					break
 				}
 				n, acked := s.Number()
 				if n != last+1 || acked != first()-1 {
-					t.Fatalf("number %d with mark %d after %d, %v outstanding", n, acked, last, outstanding)
+					t.Fatalf("Number() = %d, %d, want %d, %d (outstanding: %v)",
+						n, acked, last+1, first()-1, outstanding)
 				}
 				last = n
 				outstanding = append(outstanding, n)
@@ -51,7 +52,7 @@ func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing
 				outstanding = append(outstanding[:at], outstanding[at+1:]...)
 				s.Release(n)
 				if s.Acked() != first()-1 {
-					t.Fatalf("acknowledged %d with %v outstanding", s.Acked(), outstanding)
+					t.Fatalf("Acked() = %d, want %d (outstanding: %v)", s.Acked(), first()-1, outstanding)
 				}
 			}
 		}
@@ -71,11 +72,12 @@ func TestSession_GetsItsAgeFromTheServersClock(t *testing.T) {
 		var s Session
 		s.Begin(c.clock, now, 0x0102030405060708)
 		if ms := binary.BigEndian.Uint64(s.ID[:]); ms != c.ms || s.ID[8] != 8 || s.ID[15] != 1 || !s.CreatedAt.Equal(now) {
-			t.Errorf("%+v: %x of %v, want %d ms", c.clock, s.ID, s.CreatedAt, c.ms)
+			t.Errorf("Begin(%+v) created ID %x at %v, want an ID with timestamp %d ms",
+				c.clock, s.ID, s.CreatedAt, c.ms)
 		}
 	}
 	if (Clock{At: told}).Read(now) != 0 {
-		t.Error("it did not tell")
+		t.Error("Read() is nonzero for an unknown server time, want 0")
 	}
 }
 
@@ -85,13 +87,13 @@ func TestSession_WritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
 	s := &Session{CreatedAt: born}
 	const servers = 10 * time.Minute
 	if ages.Use > ages.Repeat/2 || ages.Repeat > servers/2 {
-		t.Errorf("%+v: no room for clocks that differ", ages)
+		t.Errorf("DefaultAges() = %+v, which leaves too little margin for clock skew", ages)
 	}
 	for age, want := range map[time.Duration][2]bool{
 		0: {true, true}, ages.Use: {true, true}, ages.Use + 1: {false, true}, ages.Repeat - 1: {false, true}, ages.Repeat: {false, false},
 	} {
 		if got := [2]bool{s.Joins(ages, born.Add(age)), s.repeats(ages, born.Add(age))}; got != want {
-			t.Errorf("at %v: joined and repeated: %v, want %v", age, got, want)
+			t.Errorf("at age %v: [AcceptsWrites allowsRetry] = %v, want %v", age, got, want)
 		}
 	}
 }
@@ -105,9 +107,9 @@ func TestSession_ClockNeedsResyncWhenAYoungSessionIsRefusedAndItsTimeIsOld(t *te
 		session, clock time.Duration // age of each
 		want           bool
 	}{
-		{"the news is fresh", time.Second, ages.Relearn, false},
-		{"the news is old", time.Second, ages.Relearn + 1, true},
-		{"the session is old as well", ages.Use + 1, time.Hour, false},
+		{"recent clock reading", time.Second, ages.Relearn, false},
+		{"old clock reading", time.Second, ages.Relearn + 1, true},
+		{"old clock reading and old session", ages.Use + 1, time.Hour, false},
 	} {
 		now := born.Add(c.session)
 		if got := (Clock{At: now.Add(-c.clock)}).NeedsResync(s, ages, now); got != c.want {

@@ -33,13 +33,13 @@ func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 	for _, c := range []row{
 		{"lost before it was sent", LostUnsent, 0, []Request{read, bare, numbered, foreign, whole}, false},
 		{"lost after it was sent", LostSent, 0, []Request{read, numbered, foreign, whole}, true},
-		{"taken off a silent connection", Stalled, 0, []Request{read, numbered, foreign, whole}, true},
-		{"out of time, unsent", TimedOut, 0, nil, false},
-		{"out of time, sent", TimedOutSent, 0, nil, false},
-		{"left, unsent", Canceled, 0, nil, false},
-		{"left, sent", CanceledSent, 0, nil, false},
+		{"moved off a stalled connection", Stalled, 0, []Request{read, numbered, foreign, whole}, true},
+		{"timed out before it was sent", TimedOut, 0, nil, false},
+		{"timed out after it was sent", TimedOutSent, 0, nil, false},
+		{"canceled before it was sent", Canceled, 0, nil, false},
+		{"canceled after it was sent", CanceledSent, 0, nil, false},
 		{"not the leader", Replied, wire.NotLeader, []Request{read, bare, numbered, foreign}, false},
-		{"another epoch", Replied, wire.WrongEpoch, []Request{read, bare, numbered, foreign}, false},
+		{"wrong epoch", Replied, wire.WrongEpoch, []Request{read, bare, numbered, foreign}, false},
 		{"busy", Replied, wire.Busy, []Request{read, bare, numbered, pinned, whole}, false},
 		{"unavailable", Replied, wire.Unavailable, all, false},
 		{"shutting down", Replied, wire.ShuttingDown, all, false},
@@ -47,9 +47,9 @@ func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 		{"unknown outcome", Replied, wire.UnknownOutcome, []Request{read, numbered, foreign, pinned, whole}, true},
 		{"session expired", Replied, wire.SessionExpired, []Request{numbered}, false},
 		{"not found", Replied, wire.NotFound, nil, false},
-		{"no integer", Replied, wire.NotInteger, nil, false},
+		{"not an integer", Replied, wire.NotInteger, nil, false},
 		{"too large", Replied, wire.TooLarge, nil, false},
-		{"not permitted", Replied, wire.PermissionDenied, nil, false},
+		{"permission denied", Replied, wire.PermissionDenied, nil, false},
 		{"no space", Replied, wire.NoSpace, nil, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -60,11 +60,12 @@ func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 				}
 				s := State{Outcome: c.outcome, Status: c.status}
 				if got := s.Retriable(r, true); got != want || s.MayHaveExecuted != c.unknownOutcomes {
-					t.Errorf("%+v: %v, want %v; in doubt: %v, want %v", r, got, want, s.MayHaveExecuted, c.unknownOutcomes)
+					t.Errorf("Retriable(%+v) = %v with MayHaveExecuted %v, want %v and %v",
+						r, got, s.MayHaveExecuted, want, c.unknownOutcomes)
 				}
 				s = State{Outcome: c.outcome, Status: c.status}
 				if c.outcome.Lost() && s.Retriable(r, false) {
-					t.Errorf("%+v: a closed client connects anew", r)
+					t.Errorf("Retriable(%+v) = true for a closed client that lost its connection, want false", r)
 				}
 			}
 		})
@@ -74,12 +75,12 @@ func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 func TestRetry_SessionThatHasExpiredAfterAnUnknownOutcomeIsNotReplaced(t *testing.T) {
 	s := State{Outcome: LostSent}
 	if !s.Retriable(numbered, true) {
-		t.Fatal("a write of a session is repeated")
+		t.Fatal("Retriable() = false for a numbered write whose connection was lost, want true")
 	}
 	s.Outcome = Replied
 	s.Status = wire.SessionExpired
 	if s.Retriable(numbered, true) || !s.Unknown(numbered) {
-		t.Error("it would take effect twice, perhaps")
+		t.Error("after SESSION_EXPIRED, the write is retriable or has a known outcome, want neither")
 	}
 }
 
@@ -94,25 +95,25 @@ func TestRetry_KnowsTheOutcomeOfAFailedRequest(t *testing.T) {
 		{"never sent, but an earlier attempt was", State{Outcome: LostUnsent, MayHaveExecuted: true}, true},
 		{"sent", State{Outcome: LostSent}, true},
 		{"stalled", State{Outcome: Stalled}, true},
-		{"too late, unsent", State{Outcome: TimedOut}, false},
-		{"too late, unsent, but an earlier attempt was", State{Outcome: TimedOut, MayHaveExecuted: true}, true},
-		{"too late, sent", State{Outcome: TimedOutSent}, true},
-		{"left, unsent", State{Outcome: Canceled}, false},
-		{"left, sent", State{Outcome: CanceledSent}, true},
+		{"timed out unsent", State{Outcome: TimedOut}, false},
+		{"timed out unsent, but an earlier attempt was sent", State{Outcome: TimedOut, MayHaveExecuted: true}, true},
+		{"timed out after it was sent", State{Outcome: TimedOutSent}, true},
+		{"canceled unsent", State{Outcome: Canceled}, false},
+		{"canceled after it was sent", State{Outcome: CanceledSent}, true},
 		{"refused", State{Outcome: Replied, Status: wire.Busy}, false},
-		{"refused after a doubt", State{Outcome: Replied, Status: wire.Busy, MayHaveExecuted: true}, true},
-		{"forbidden after a doubt", State{Outcome: Replied, Status: wire.PermissionDenied, MayHaveExecuted: true}, true},
-		{"decided after a doubt", State{Outcome: Replied, Status: wire.NotInteger, MayHaveExecuted: true}, false},
-		{"carried out after a doubt", State{Outcome: Replied, Status: wire.OK, MayHaveExecuted: true}, false},
-		{"condition is not met, after a doubt", State{Outcome: Replied, Status: wire.VersionMismatch, MayHaveExecuted: true}, false},
+		{"busy on retry", State{Outcome: Replied, Status: wire.Busy, MayHaveExecuted: true}, true},
+		{"denied on retry", State{Outcome: Replied, Status: wire.PermissionDenied, MayHaveExecuted: true}, true},
+		{"error result on retry", State{Outcome: Replied, Status: wire.NotInteger, MayHaveExecuted: true}, false},
+		{"success on retry", State{Outcome: Replied, Status: wire.OK, MayHaveExecuted: true}, false},
+		{"mismatch on retry", State{Outcome: Replied, Status: wire.VersionMismatch, MayHaveExecuted: true}, false},
 	} {
 		for _, r := range []Request{bare, numbered, foreign} {
 			if got := c.state.Unknown(r); got != c.unknown {
-				t.Errorf("%s: a write (%+v) is of unknown outcome: %v", c.name, r, got)
+				t.Errorf("%s: Unknown(%+v) = %v, want %v", c.name, r, got, c.unknown)
 			}
 		}
 		if c.state.Unknown(read) {
-			t.Errorf("%s: a read has no outcome to be unknown", c.name)
+			t.Errorf("%s: Unknown() = true for a read, want false", c.name)
 		}
 	}
 }
@@ -130,12 +131,12 @@ func TestRetry_LearnsFromRefusals(t *testing.T) {
 		want     Decision
 		atLeader bool
 	}{
-		{"the connection was lost", State{Outcome: LostSent}, false, 0, Decision{Again: true, Refresh: true}, false},
-		{"there was none", State{}, false, 0, Decision{Again: true, Refresh: true}, false},
-		{"another node leads", reply(wire.NotLeader), true, 0, Decision{Again: true, Refresh: true}, true},
-		{"nobody leads", reply(wire.NotLeader), false, 0, Decision{Again: true, Refresh: true, Wait: ms}, true},
-		{"a replica does not serve", reply(wire.Unavailable), false, 0, Decision{Again: true, Refresh: true, Wait: ms}, true},
-		{"another epoch", reply(wire.WrongEpoch), false, 0, Decision{Again: true, Refresh: true, Wait: ms}, true},
+		{"connection lost", State{Outcome: LostSent}, false, 0, Decision{Again: true, Refresh: true}, false},
+		{"no connection", State{}, false, 0, Decision{Again: true, Refresh: true}, false},
+		{"redirect to another leader", reply(wire.NotLeader), true, 0, Decision{Again: true, Refresh: true}, true},
+		{"no leader", reply(wire.NotLeader), false, 0, Decision{Again: true, Refresh: true, Wait: ms}, true},
+		{"unavailable", reply(wire.Unavailable), false, 0, Decision{Again: true, Refresh: true, Wait: ms}, true},
+		{"wrong epoch", reply(wire.WrongEpoch), false, 0, Decision{Again: true, Refresh: true, Wait: ms}, true},
 		{"busy", reply(wire.Busy), false, 0, Decision{Again: true, Wait: ms}, false},
 		{"busy, with a hint", reply(wire.Busy), false, 70 * ms, Decision{Again: true, Wait: 70 * ms}, false},
 		{"unknown outcome", reply(wire.UnknownOutcome), false, 0, Decision{Again: true, Refresh: true, Wait: ms}, false},
@@ -146,10 +147,11 @@ func TestRetry_LearnsFromRefusals(t *testing.T) {
 				s := c.state
 				got := s.Next(c.elsewhere, c.hint, random)
 				if got.Wait < c.want.Wait/2 || got.Wait > c.want.Wait || (c.hint != 0 && got.Wait != c.hint) {
-					t.Errorf("waits %v, want up to %v", got.Wait, c.want.Wait)
+					t.Errorf("Next().Wait = %v, want between half and all of %v", got.Wait, c.want.Wait)
 				}
 				if got.Wait = c.want.Wait; got != c.want || s.AtLeader != c.atLeader {
-					t.Errorf("%+v (at the leader: %v), want %+v", got, s.AtLeader, c.want)
+					t.Errorf("Next() = %+v with AtLeader = %v, want %+v with %v",
+						got, s.AtLeader, c.want, c.atLeader)
 				}
 			}
 		})
@@ -160,27 +162,27 @@ func TestRetry_RedirectsOneAfterTheOtherArePausedFromTheSecondOn(t *testing.T) {
 	s := State{Outcome: Replied, Status: wire.NotLeader}
 	learn := func() time.Duration { return s.Next(true, 0, 1<<63).Wait }
 	if learn() != 0 {
-		t.Error("the first is followed at once")
+		t.Error("the first redirect was delayed, want no delay")
 	}
 	for i := range 1000 {
 		if learn() == 0 {
-			t.Fatalf("redirect %d is followed at once: two nodes could send it to and fro", i+2)
+			t.Fatalf("redirect %d had no delay, want a backoff to prevent a redirect loop", i+2)
 		}
 	}
 	s.Status = wire.SessionExpired
 	learn()
 	if s.Status = wire.NotLeader; learn() == 0 {
-		t.Error("a session that has expired is no sign of a leader")
+		t.Error("a redirect after SESSION_EXPIRED had no delay, want the backoff to continue")
 	}
 	s.Outcome = LostSent
 	learn()
 	if s.Outcome = Replied; learn() == 0 {
-		t.Error("nor is a lost connection")
+		t.Error("a redirect after a lost connection had no delay, want the backoff to continue")
 	}
 	s.Status = wire.Busy
 	learn()
 	if s.Status = wire.NotLeader; learn() != 0 {
-		t.Error("somebody led meanwhile")
+		t.Error("a redirect after BUSY was delayed, want no delay because a leader replied")
 	}
 }
 
@@ -188,16 +190,16 @@ func TestRetry_UnknownOutcomesAndExpiredSessionsEnd(t *testing.T) {
 	s := State{Outcome: Replied, Status: wire.UnknownOutcome}
 	for i := range MaxUnknownOutcomes {
 		if !s.Next(false, 0, 0).Again {
-			t.Fatalf("ends after %d", i+1)
+			t.Fatalf("Next().Again = false after %d unknown outcomes, want true", i+1)
 		}
 	}
 	if s.Next(false, 0, 0).Again {
-		t.Error("does not end")
+		t.Error("Next().Again = true after more than MaxUnknownOutcomes unknown outcomes, want false")
 	}
 	s = State{Outcome: Replied, Status: wire.SessionExpired}
 	for i := range MaxRenewals {
 		if l := s.Next(false, 0, 0); l.Renew != Fresh {
-			t.Fatalf("renewal %d: %+v", i+1, l)
+			t.Fatalf("renewal %d: Next() = %+v, want a fresh session", i+1, l)
 		}
 	}
 	if l := s.Next(false, 0, 0); l.Renew != Plain || !l.Again {
@@ -214,10 +216,10 @@ func TestRetry_PausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.
 		return d
 	}
 	if d, want := longest(wire.Busy), RetryPauses.Last; d > want || d < want/2 {
-		t.Errorf("busy: %v, want %v", d, want)
+		t.Errorf("longest backoff after BUSY = %v, want between half and all of %v", d, want)
 	}
 	if d, want := longest(wire.Unavailable), ElectPauses.Last; d > want || d < want/2 {
-		t.Errorf("no leader: %v, want %v", d, want)
+		t.Errorf("longest backoff without a leader = %v, want between half and all of %v", d, want)
 	}
 }
 
@@ -236,19 +238,19 @@ func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
 		want    Permission
 	}{
 		{"a read", State{}, read, nil, false, Allowed},
-		{"a read, in doubt", mayHaveExecuted, read, nil, false, Allowed},
+		{"read, possibly executed", mayHaveExecuted, read, nil, false, Allowed},
 		{"a write", State{}, bare, nil, false, Allowed},
-		{"a write with a caller's session, in doubt", mayHaveExecuted, foreign, nil, true, Allowed},
-		{"the same, to a server without sessions", mayHaveExecuted, foreign, nil, false, Refused},
-		{"a write of a session", State{}, numbered, young, true, Allowed},
-		{"the same, in doubt", mayHaveExecuted, numbered, young, true, Allowed},
-		{"of one that is too old", State{}, numbered, old, true, Renumber},
-		{"the same, in doubt", mayHaveExecuted, numbered, old, true, Refused},
-		{"to a server without sessions", State{}, numbered, young, false, Renumber},
-		{"the same, in doubt", mayHaveExecuted, numbered, young, false, Refused},
+		{"forwarded write, possibly executed", mayHaveExecuted, foreign, nil, true, Allowed},
+		{"forwarded write, possibly executed, no session support", mayHaveExecuted, foreign, nil, false, Refused},
+		{"young session", State{}, numbered, young, true, Allowed},
+		{"young session, possibly executed", mayHaveExecuted, numbered, young, true, Allowed},
+		{"old session", State{}, numbered, old, true, Renumber},
+		{"old session, possibly executed", mayHaveExecuted, numbered, old, true, Refused},
+		{"no session support", State{}, numbered, young, false, Renumber},
+		{"no session support, possibly executed", mayHaveExecuted, numbered, young, false, Refused},
 	} {
 		if got := c.state.Resend(c.request, c.session, c.keeps, ages, now); got != c.want {
-			t.Errorf("%s: %d, want %d", c.name, got, c.want)
+			t.Errorf("%s: Resend() = %d, want %d", c.name, got, c.want)
 		}
 	}
 }
@@ -280,7 +282,7 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 			switch s.Resend(r, session, keeps, ages, now) {
 			case Refused:
 				if !s.Unknown(r) && total() > 0 {
-					t.Fatal("it was executed, and the caller is told that it was not")
+					t.Fatal("the write was executed, but Unknown() = false after the resend was denied")
 				}
 				return
 			case Renumber:
@@ -332,7 +334,8 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 				s.Status = wire.OK
 			}
 			if total() > 1 {
-				t.Fatalf("executed %d times (%d before this attempt)", total(), before)
+				t.Fatalf("the write was executed %d times (%d before this attempt), want at most once",
+					total(), before)
 			}
 			if !s.Retriable(r, true) {
 				break
@@ -350,10 +353,10 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 		}
 		told := s.Decided() || s.Unknown(r)
 		if !told && total() > 0 {
-			t.Fatalf("%+v: it was executed, and the caller is told that it was not", s)
+			t.Fatalf("state %+v reports that the write was not executed, but it was", s)
 		}
 		if s.Decided() && total() != 1 {
-			t.Fatalf("%+v: the caller is told that it was executed", s)
+			t.Fatalf("state %+v reports that the write was executed, but it was not", s)
 		}
 	})
 }

@@ -29,7 +29,8 @@ func TestArena_TablesAreEmptyInTheNextRun(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := evaluate(e, look); got != ":0\r\n" {
-			t.Errorf("after tables of size %s: %q", size, got)
+			t.Errorf("after a run with tables of size %s, the next run replied %q, want 0 "+
+				"leftover entries", size, got)
 		}
 	}
 }
@@ -42,7 +43,7 @@ func TestArena_ValuesLiveUntilTheEndOfTheRun(t *testing.T) {
 		end
 		return 0`
 	if got := evaluate(New(Options{}), source); got != ":0\r\n" {
-		t.Errorf("value %q has changed", got)
+		t.Errorf("the script replied %q (the index of a corrupted value), want 0", got)
 	}
 }
 
@@ -61,6 +62,6 @@ func TestArena_TextsThatLeaveARunAreCopies(t *testing.T) {
 	overwrite()
 	texts = append(texts, library.Functions[0].Name, library.Functions[0].Description, err.Error()[:2])
 	if got := strings.Join(texts, " "); got != "l3 f1 d2 E4" {
-		t.Errorf("got %q", got)
+		t.Errorf(`after the arena was reused, the retained strings = %q, want "l3 f1 d2 E4"`, got)
 	}
 }

@@ -38,7 +38,7 @@ func TestRun_NothingRemainsOfARun(t *testing.T) {
 		{"return math.random(1000)", ":171\r\n"},
 	} {
 		if got := evaluate(e, c.source); got != c.want {
-			t.Errorf("%s: got %q, want %q", c.source, got, c.want)
+			t.Errorf("Run(%s) replied %q, want %q", c.source, got, c.want)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func TestRun_EqualRunsGiveEqualResults(t *testing.T) {
 	e := New(Options{})
 	for range 20 {
 		if got := evaluate(e, source); got != first {
-			t.Fatalf("got %q, then %q", first, got)
+			t.Fatalf("a later run replied %q, want the same reply as the first run, %q", got, first)
 		}
 	}
 }
@@ -89,12 +89,12 @@ func TestRun_CommandsRepliesBecomeLuaValues(t *testing.T) {
 		w := resp.Writer{Proto: 2}
 		e.Run(&w, load(t, e, source), Input{Call: func(dst []byte, version int, args [][]byte) []byte {
 			if version != 3 || len(args) != 1 || string(args[0]) != "X" {
-				t.Errorf("called with version %d, %q", version, args)
+				t.Errorf("Call received RESP version %d and arguments %q, want 3 and [X]", version, args)
 			}
 			return append(dst, c.reply...)
 		}})
 		if want := resptest.Bulk(c.want); string(w.Buf) != want {
-			t.Errorf("%q: got %q, want %q", c.reply, w.Buf, want)
+			t.Errorf("the reply %q was converted to %q, want %q", c.reply, w.Buf, want)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func TestRun_KilledScriptEndsWhateverItDoes(t *testing.T) {
 				t.Errorf("Run(%s) returned %v and replied %q, want ErrKilled and its error reply", source, err, w.Buf)
 			}
 		case <-time.After(30 * time.Second):
-			t.Fatalf("%s: still running", source)
+			t.Fatalf("Run(%s) is still running 30s after Stop", source)
 		}
 	}
 }
@@ -147,11 +147,11 @@ func TestMemory_IsBounded(t *testing.T) {
 		w := resp.Writer{Proto: 2}
 		e.Run(&w, load(t, e, source), Input{Call: echo})
 		if !strings.HasPrefix(string(w.Buf), "-ERR not enough memory script: ") {
-			t.Errorf("Run(%s) replied %.200q, want the error for too little memory", source, w.Buf)
+			t.Errorf("Run(%s) replied %.200q, want an out-of-memory error", source, w.Buf)
 		}
 	}
 	if got := evaluate(e, "local s for i = 1, 3000 do s = ('x'):rep(100000) end return #s"); got != ":100000\r\n" {
-		t.Errorf("garbage was counted: %q", got)
+		t.Errorf("a script that creates only garbage replied %q, want 100000", got)
 	}
 }
 
@@ -166,7 +166,7 @@ func TestMemory_EveryKindOfMemoryIsCounted(t *testing.T) {
 	} {
 		vm.state.Push(make())
 		if n := vm.reachable(1<<30) - empty; n < 900e3 || n > 5e6 {
-			t.Errorf("%s: %d bytes", name, n)
+			t.Errorf("%s: reachable() grew by %d bytes, want between 900 kB and 5 MB", name, n)
 		}
 		vm.state.Pop(1)
 	}
@@ -185,10 +185,10 @@ func TestRun_LongArraysKeepTheirLength(t *testing.T) {
 		return {#t, n, last, select(2, pcall(unpack, t)), #table.concat(t, ',')}`
 	want := "*5\r\n:199999\r\n:199999\r\n$1\r\nx\r\n$26\r\ntoo many results to unpack\r\n:1288887\r\n"
 	if got := evaluate(New(Options{}), source); got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("a script with a long array replied %q, want %q", got, want)
 	}
 	if got := evaluate(New(Options{}), "local t = {} t[50000000] = 1 t[12345678] = 2 return {#t, t[50000000] + t[12345678]}"); got != "*2\r\n:0\r\n:3\r\n" {
-		t.Errorf("large keys: %q", got)
+		t.Errorf("a script with large integer keys replied %q, want [0 3]", got)
 	}
 }
 
@@ -210,7 +210,7 @@ func TestCache_IsBounded(t *testing.T) {
 	e := New(Options{CacheBytes: func() int { return 100 << 10 }})
 	first := load(t, e, "return 0")
 	if e.Find([]byte(strings.ToUpper(first.Digest()))) != first {
-		t.Error("not found")
+		t.Error("Find() with an uppercase digest did not return the loaded script")
 	}
 	for i := 1; i < 1000; i++ {
 		load(t, e, fmt.Sprintf("return %d", i))
@@ -219,15 +219,15 @@ func TestCache_IsBounded(t *testing.T) {
 		}
 	}
 	if e.Find([]byte(first.Digest())) != nil {
-		t.Error("the oldest script was kept")
+		t.Error("the oldest script is still cached, want it evicted")
 	}
 	if n := len(e.cache.scripts); n < 10 || n > 500 || e.cache.bytes > e.cache.limit() {
-		t.Errorf("%d scripts, %d bytes", n, e.cache.bytes)
+		t.Errorf("the cache holds %d scripts in %d bytes, want 10 to 500 scripts within the limit", n, e.cache.bytes)
 	}
 	last := load(t, e, "return 999")
 	e.Flush()
 	if e.Find([]byte(last.Digest())) != nil || e.cache.bytes != 0 {
-		t.Error("not empty after Flush")
+		t.Error("the cache is not empty after Flush")
 	}
 }
 
@@ -239,7 +239,7 @@ func TestRun_ScriptsRunAtTheSameTime(t *testing.T) {
 			for n := range 50 {
 				want := fmt.Sprintf(":%d\r\n", i*n)
 				if got := evaluate(e, fmt.Sprintf("local s = 0 for i = 1, %d do s = s + %d end return s", n, i)); got != want {
-					t.Errorf("got %q, want %q", got, want)
+					t.Errorf("a concurrent run replied %q, want %q", got, want)
 				}
 			}
 		})
@@ -253,7 +253,7 @@ func TestRun_CallsBackIntoTheScript(t *testing.T) {
 	w := resp.Writer{Proto: 2}
 	s := load(t, e, "#!lua flags=no-writes,allow-stale\nredis.log(redis.LOG_WARNING, 'a', 1, true, 'b') return {redis.acl_check_cmd('GET', KEYS[1]), redis.acl_check_cmd('SET'), redis.REDIS_VERSION_NUM, ARGV[2]}")
 	if f := s.Flags(); f != (Flags{Declared: true, NoWrites: true, AllowStale: true}) {
-		t.Errorf("flags %+v", f)
+		t.Errorf("Flags() = %+v, want no-writes and allow-stale", f)
 	}
 	err := e.Run(&w, s, Input{
 		Keys: [][]byte{[]byte("k")}, Args: [][]byte{nil, []byte("\x00")},
@@ -261,10 +261,10 @@ func TestRun_CallsBackIntoTheScript(t *testing.T) {
 		Allowed: func(args [][]byte) (bool, bool) { return len(args) == 2 && string(args[1]) == "k", true },
 	})
 	if want := "*4\r\n:1\r\n$-1\r\n:459269\r\n$1\r\n\x00\r\n"; err != nil || string(w.Buf) != want {
-		t.Errorf("%v, got %q, want %q", err, w.Buf, want)
+		t.Errorf("Run returned %v and replied %q, want no error and %q", err, w.Buf, want)
 	}
 	if len(logged) != 1 || logged[0] != "3a 1 b" {
-		t.Errorf("logged %q", logged)
+		t.Errorf(`Log received %q, want the single message "3a 1 b"`, logged)
 	}
 }
 
@@ -284,7 +284,7 @@ func FuzzScript(f *testing.F) {
 		s, err := e.Load(source)
 		if err != nil {
 			if !strings.HasPrefix(err.Error(), "ERR ") {
-				t.Errorf("no code: %v", err)
+				t.Errorf("Load failed with %v, want an error that starts with ERR", err)
 			}
 			return
 		}
@@ -306,7 +306,7 @@ func TestMemory_OfALongStringIsCountedOnce(t *testing.T) {
 		e := New(Options{MaxMemory: 1 << 20})
 		got := evaluate(e, "local t = {} for i = 1, 5000 do t[i] = 'xxxx' end return #"+build)
 		if got[0] != ':' {
-			t.Errorf("%s returns %q", build, got)
+			t.Errorf("the script that evaluates %s replied %q, want the length of the result", build, got)
 		}
 	}
 }
@@ -324,6 +324,6 @@ func TestRandom_UsesAll48BitsOfItsSeed(t *testing.T) {
 		results[string(w.Buf)] = true
 	}
 	if len(results) != 48 {
-		t.Errorf("48 seeds gave %d different results", len(results))
+		t.Errorf("48 single-bit seeds produced %d distinct results, want 48", len(results))
 	}
 }

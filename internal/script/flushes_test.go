@@ -11,9 +11,9 @@ func TestCache_IsEmptiedOnceWhenTheCountOfFlushesChanges(t *testing.T) {
 	flushes++
 	after, _ := e.Load("return 2")
 	if e.Find([]byte(before.Digest())) != nil {
-		t.Error("a script from before the flush is still in the cache")
+		t.Error("a script loaded before the flush is still cached")
 	}
 	if e.Find([]byte(after.Digest())) == nil {
-		t.Error("a script from after the flush is not in the cache")
+		t.Error("a script loaded after the flush is not cached")
 	}
 }

@@ -11,18 +11,19 @@ func TestInternals_MatchTheLibrary(t *testing.T) {
 	theirs := reflect.TypeFor[lua.LTable]()
 	ours := reflect.TypeFor[tableFields]()
 	if theirs.NumField() != ours.NumField() {
-		t.Fatalf("a table has %d fields", theirs.NumField())
+		t.Fatalf("lua.LTable has %d fields, want %d", theirs.NumField(), ours.NumField())
 	}
 	for i := range ours.NumField() {
 		if a, b := theirs.Field(i), ours.Field(i); a.Name != b.Name || a.Type != b.Type || a.Offset != b.Offset {
-			t.Errorf("field %d of a table is %s %v", i, a.Name, a.Type)
+			t.Errorf("field %d of lua.LTable is %s %v at offset %d, want %s %v at offset %d",
+				i, a.Name, a.Type, a.Offset, b.Name, b.Type, b.Offset)
 		}
 	}
 	if got := fieldOf(reflect.TypeFor[lua.LState](), "uvcache").Type; got != reflect.TypeFor[*lua.Upvalue]() {
-		t.Errorf("the open upvalues are a %v", got)
+		t.Errorf("LState.uvcache has type %v, want *lua.Upvalue", got)
 	}
 	if got := fieldOf(frameField.Type.Elem(), "NRet").Type; got != reflect.TypeFor[int]() {
-		t.Errorf("the number of results is a %v", got)
+		t.Errorf("the call frame's NRet has type %v, want int", got)
 	}
 }
 
@@ -36,7 +37,8 @@ func TestTableLength_ForgetsRemovedElements(t *testing.T) {
 	for want := 99; want >= 0; want-- {
 		table.RawSetInt(want+1, lua.LNil)
 		if got := tableLength(table); got != want || len(fieldsOf(table).array) != want {
-			t.Fatalf("the length is %d with %d slots, want %d of both", got, len(fieldsOf(table).array), want)
+			t.Fatalf("tableLength() = %d with %d array slots, want %d for both",
+				got, len(fieldsOf(table).array), want)
 		}
 	}
 }

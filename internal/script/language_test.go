@@ -45,7 +45,8 @@ return log`
 			"d = #"+g.variable(), "d = 'x' .. "+g.variable(), "d, "+g.variable()+".x = 1, 2")
 		source := fmt.Sprintf(frame, g.several(1, 4, "\n", func() string { return g.block(2) }), mistake)
 		if redis, ours := b.replies(source, nil); !equivalent(redis, ours) {
-			t.Fatalf("%s\nRedis %q\nours  %q", source[strings.Index(source, "local a, b"):], redis, ours)
+			t.Fatalf("the replies differ for\n%s\nRedis %q\nours  %q",
+				source[strings.Index(source, "local a, b"):], redis, ours)
 		}
 	})
 }

@@ -40,7 +40,7 @@ func TestLibrary_IsRefusedIfItBreaksARule(t *testing.T) {
 	const want = "ERR Error compiling function: user_function:2: "
 	_, err := e.LoadLibrary("#!lua name=a\nredis.register_function('f' 'g')")
 	if !strings.HasPrefix(fmt.Sprint(err), want) {
-		t.Errorf("a syntax error is reported as %v, want the prefix %q", err, want)
+		t.Errorf("LoadLibrary with a syntax error returned %v, want the prefix %q", err, want)
 	}
 }
 
@@ -152,11 +152,11 @@ func TestFunctions_HaveAttributes(t *testing.T) {
 	f := loadFunction(t, New(Options{}), `redis.register_function{
 		function_name='f', description='d', flags={'allow-oom', 'no-writes'}, callback=function() end}`)
 	if f.Name != "f" || f.Description != "d" {
-		t.Errorf("got the name %q and the description %q, want f and d", f.Name, f.Description)
+		t.Errorf("got name %q and description %q, want f and d", f.Name, f.Description)
 	}
 	flags := f.Flags()
 	if got, want := flags.Names(), []string{"no-writes", "allow-oom"}; !slices.Equal(got, want) {
-		t.Errorf("got the flags %q, want %q", got, want)
+		t.Errorf("Flags().Names() = %q, want %q", got, want)
 	}
 }
 
@@ -196,11 +196,11 @@ func TestLibrary_IsChargedWhileAMachineKeepsIt(t *testing.T) {
 	} {
 		callFunction(e, f)
 		if charged < 100_000 {
-			t.Errorf("%d bytes are charged, want at least the library's text", charged)
+			t.Errorf("%d bytes are charged, want at least the 100000 bytes of the library's string", charged)
 		}
 		change()
 		if charged != 0 {
-			t.Errorf("%d bytes are charged after the %s machine was dropped, want 0", charged, state)
+			t.Errorf("%d bytes are charged after the %s machine was discarded, want 0", charged, state)
 		}
 	}
 }

@@ -47,11 +47,11 @@ func TestCompileCost_CoversTheCompiler(t *testing.T) {
 		source := strings.Repeat(piece, 500)
 		_, before := heapBytes()
 		if _, err := compile(source, "test", 0, linker{natives: shared}); err != nil {
-			t.Fatalf("compiling repetitions of %q failed: %v", piece, err)
+			t.Fatalf("compiling 500 copies of %q failed: %v", piece, err)
 		}
 		_, after := heapBytes()
 		if cost := compileCost(source, 1<<30); after-before > cost {
-			t.Errorf("%.30q: %d bytes were allocated, and %d expected", piece, after-before, cost)
+			t.Errorf("compiling %.30q allocated %d bytes, want at most compileCost() = %d", piece, after-before, cost)
 		}
 	}
 }
@@ -62,7 +62,8 @@ func TestLoad_RefusesSourceThatNeedsTooMuchMemory(t *testing.T) {
 	for functions, want := range map[int]error{10: nil, 100: errTestBudget, 200: ErrMemory} {
 		source := strings.Repeat("f(function() end) ", functions)
 		if _, err := e.Load(source); !errors.Is(err, want) || budget.used != 0 {
-			t.Errorf("%d functions: %v, and %d bytes stay charged", functions, err, budget.used)
+			t.Errorf("Load with %d functions returned %v and left %d bytes charged, want %v and 0",
+				functions, err, budget.used, want)
 		}
 	}
 }
@@ -99,12 +100,13 @@ func TestRun_ChargesTheMemoryThatTheScriptKeeps(t *testing.T) {
 		before, _ := heapBytes()
 		err := e.Run(&resp.Writer{Proto: 2}, s, Input{Call: func(dst []byte, _ int, _ [][]byte) []byte {
 			if live, _ := heapBytes(); live-before > budget.used+2*freeBytes {
-				t.Errorf("%s: the script keeps %d bytes, and %d are charged", test.body, live-before, budget.used)
+				t.Errorf("%s: the script retains %d bytes, but only %d are charged",
+					test.body, live-before, budget.used)
 			}
 			return append(dst, "+PONG\r\n"...)
 		}})
 		if err != nil || budget.used != 0 {
-			t.Errorf("%s: %v, and %d bytes stay charged", test.body, err, budget.used)
+			t.Errorf("%s: Run returned %v and left %d bytes charged, want nil and 0", test.body, err, budget.used)
 		}
 	}
 }
@@ -143,7 +145,9 @@ func TestRun_EndsBeforeALargeResultIsAllocated(t *testing.T) {
 		_, after := heapBytes()
 		if !errors.Is(err, ErrMemory) || !strings.HasPrefix(string(w.Buf), "-ERR not enough memory") ||
 			after-before > 16*limit {
-			t.Errorf("%.300s: %v, %.40q, after allocating %d bytes", source, err, w.Buf, after-before)
+			t.Errorf("Run(%.300s) returned %v and replied %.40q after allocating %d bytes, want ErrMemory "+
+				"within %d bytes",
+				source, err, w.Buf, after-before, 16*limit)
 		}
 	}
 }
@@ -157,15 +161,15 @@ func TestRun_CountsTheCallersMemoryAndTheBudget(t *testing.T) {
 		Elsewhere: func() int { return queued },
 	})
 	if !errors.Is(err, ErrMemory) || queued > 5<<20 {
-		t.Errorf("with %d bytes at the caller: %v", queued, err)
+		t.Errorf("with %d external bytes, Run returned %v, want ErrMemory by 5 MiB", queued, err)
 	}
 	if err := run("return 1", Input{Args: [][]byte{make([]byte, 5<<20)}}); !errors.Is(err, ErrMemory) {
-		t.Errorf("with a large argument: %v", err)
+		t.Errorf("with an oversized argument, Run returned %v, want ErrMemory", err)
 	}
 	if err := run("pcall(string.rep, 'x', 1e6)", Input{Budget: &testBudget{}}); !errors.Is(err, errTestBudget) {
-		t.Errorf("a large script without a budget: %v", err)
+		t.Errorf("with an empty budget, a large script returned %v, want errTestBudget", err)
 	}
 	if err := run("local s for i = 1, 1e5 do s = 'a' .. i end", Input{Budget: &testBudget{}}); err != nil {
-		t.Errorf("a small script without a budget: %v", err)
+		t.Errorf("with an empty budget, a small script returned %v, want nil", err)
 	}
 }

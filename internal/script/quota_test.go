@@ -20,7 +20,7 @@ func runWithQuota(t *testing.T, e *Engine, source string, in Input) {
 	const next = `local n = 0 local function add() n = n + 1 end
 		coroutine.wrap(add)() add() return {n, pcall(add)}`
 	if got := evaluate(e, next); got != "*2\r\n:2\r\n:1\r\n" || e.idle[0].Load() != vm {
-		t.Errorf("after %s: %q, or the machine was dropped", source, got)
+		t.Errorf("after %s, the next script replied %q, want [2 1] from the same machine", source, got)
 	}
 }
 
@@ -53,7 +53,7 @@ func TestQuota_EndsAnyLongRun(t *testing.T) {
 		quota := &Quota{Steps: 3000}
 		runWithQuota(t, e, prefix+source, Input{Quota: quota, Call: echo})
 		if quota.Steps <= cancelled {
-			t.Errorf("%s: cancelled", source)
+			t.Errorf("%s: the quota was canceled, want it exhausted", source)
 		}
 	}
 	runWithQuota(t, e, "while true do end", Input{Quota: &Quota{Steps: 1 << 30, Time: time.Microsecond}})
@@ -76,12 +76,13 @@ func TestQuota_CommandEndsTheRunImmediately(t *testing.T) {
 				if cancel {
 					quota.Cancel()
 				} else if quota.Charge(2e6) {
-					t.Error("Charge reports steps that are left")
+					t.Error("Charge() = true for more steps than the quota has, want false")
 				}
 				return dst
 			}})
 			if calls != 1 || (quota.Steps <= cancelled) != cancel {
-				t.Errorf("%s: %d calls, cancelled: %v", source, calls, (quota.Steps <= cancelled))
+				t.Errorf("%s: got %d calls and canceled = %v, want 1 and %v",
+					source, calls, quota.Steps <= cancelled, cancel)
 			}
 		}
 	}
@@ -92,6 +93,6 @@ func TestQuota_IsChargedForEachRun(t *testing.T) {
 	quota := &Quota{Steps: 1000}
 	err := e.Run(&resp.Writer{}, load(t, e, "for i = 1, 100 do end"), Input{Quota: quota})
 	if used := 1000 - quota.Steps; err != nil || used < 100 || used > 130 {
-		t.Errorf("%v after %d steps", err, used)
+		t.Errorf("Run returned %v after %d steps, want nil after 100 to 130 steps", err, used)
 	}
 }

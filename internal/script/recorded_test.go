@@ -28,7 +28,7 @@ func readRecords(t *testing.T) []record {
 		for i, column := range columns[1:] {
 			text, err := strconv.Unquote(column)
 			if err != nil {
-				t.Fatalf("a column of the line %s is not a quoted string: %v", line, err)
+				t.Fatalf("line %s has a column that is not a quoted string: %v", line, err)
 			}
 			if i == 0 {
 				r.redis = text
@@ -75,7 +75,7 @@ func TestScripts_GiveRedisReplies(t *testing.T) {
 	e := New(Options{})
 	records := readRecords(t)
 	if len(records) < 300 {
-		t.Fatalf("only %d records", len(records))
+		t.Fatalf("read %d records, want at least 300", len(records))
 	}
 	for _, r := range records {
 		if got := evaluate(e, r.script); !sameReply(got, r.ours) {

@@ -100,13 +100,14 @@ var update = flag.Bool("update", false, "write the server's replies to testdata/
 func TestRecords_AreTrue(t *testing.T) {
 	b := newBench(t, 2)
 	if version := b.redis.Do("EVAL", "return redis.REDIS_VERSION", "0"); !strings.Contains(version, "7.2.") {
-		t.Skipf("the records are of Redis 7.2, this is %q", version)
+		t.Skipf("the replies were recorded with Redis 7.2, but the server's version is %q", version)
 	}
 	var out strings.Builder
 	for _, r := range readRecords(t) {
 		redis, _ := b.replies(r.script, nil)
 		if !*update && !sameReply(redis, r.redis) {
-			t.Errorf("%s\nrecorded %.300q\nRedis    %.300q", r.script, r.redis, redis)
+			t.Errorf("the recorded reply is out of date for\n%s\nrecorded %.300q\nRedis    %.300q",
+				r.script, r.redis, redis)
 		}
 		fmt.Fprintf(&out, "%s\t%q", strings.ReplaceAll(r.script, "\n", "⏎"), redis)
 		if ours := evaluate(b.engine, r.script); !sameReply(redis, ours) {
@@ -156,7 +157,7 @@ func (b *bench) compareExpressions(t *testing.T) {
 					source = resetJSON + source
 				}
 				if redis, ours := b.replies(source, nil); !equivalent(redis, ours) {
-					t.Fatalf("%s\nRedis %q\nours  %q", source, redis, ours)
+					t.Fatalf("the replies differ for\n%s\nRedis %q\nours  %q", source, redis, ours)
 				}
 			})
 		})
@@ -188,13 +189,13 @@ func (b *bench) comparePrograms(t *testing.T, data *resptest.Client) {
 		source := gen{t}.program()
 		redis, ours := b.replies(source, []string{"a", "b"}, "1", "x", "2.50")
 		if !equivalent(redis, ours) {
-			t.Fatalf("%s\nRedis %q\nours  %q", source, redis, ours)
+			t.Fatalf("the replies differ for\n%s\nRedis %q\nours  %q", source, redis, ours)
 		}
 		for _, key := range []string{"a", "b", "c"} {
 			redis := b.redis.Do("EVAL", showKey, "1", key)
 			ours := data.Do("EVAL", showKey, "1", key)
 			if redis[0] != '*' || !equivalent(redis, ours) {
-				t.Fatalf("%s\n%s in Redis %q\nours %q", source, key, redis, ours)
+				t.Fatalf("after the script\n%s\nkey %s differs:\nRedis %q\nours  %q", source, key, redis, ours)
 			}
 		}
 	})

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 )
 
-var nodes = flag.Int("nodes", 1, "more than 1: use the client port of a cluster with 12 partitions")
+var nodes = flag.Int("nodes", 1, "number of nodes; if more than 1, test the client port of a cluster "+
+	"with 12 partitions")
 
 // TestServer_MatchesRedis runs the generated scripts against a complete server. In a cluster, the
 // keys a, b and c belong to three different partitions, and the scripts use c without declaring it.

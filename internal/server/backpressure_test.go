@@ -44,16 +44,18 @@ func TestBackpressure_LittleInputCannotAskForUnboundedOutput(t *testing.T) {
 				for taken < gets*size {
 					out := conn.Discard()
 					if out == 0 {
-						t.Fatalf("%s: the session does not go on after %d bytes", protocol, taken)
+						t.Fatalf("%s: the session stalled after %d bytes of output", protocol, taken)
 					}
 					if out > session.PauseOutput+2*size {
-						t.Fatalf("%s: %d bytes of output at once", protocol, out)
+						t.Fatalf("%s: the session buffered %d bytes of output, want at most %d",
+							protocol, out, session.PauseOutput+2*size)
 					}
 					taken += out
 					conn.Session.Resume()
 				}
 				if conn.Session.Paused || len(conn.Session.Out.Buf) > 0 {
-					t.Errorf("%s: parked %v with %d bytes of output at the end", protocol, conn.Session.Paused,
+					t.Errorf("%s: after draining, Paused = %v with %d bytes of output, want false and 0",
+						protocol, conn.Session.Paused,
 						len(conn.Session.Out.Buf))
 				}
 			}
@@ -84,7 +86,7 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 		values += strings.Count(c.Ready(), fmt.Sprintf("$%d\r\n", size))
 	}
 	if held := h.Server.Unsent.Load(); held != 0 {
-		t.Errorf("%d bytes stay counted", held)
+		t.Errorf("Unsent = %d bytes after all replies were read, want 0", held)
 	}
 
 	h.Server.Limits.MaxFrame = 1 << 20 // the old values within a single reply are bounded too
@@ -98,7 +100,7 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	wire.FinishBatch(batch, 0, 10)
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 1)))
 	if r := n.RoundTrip(wire.Request{Op: wire.OpWriteBatch, Body: batch}); r.Status != wire.UnknownOutcome {
-		t.Errorf("a batch whose old values exceed a frame: %v", r.Status)
+		t.Errorf("write batch whose old values exceed the frame limit: status = %v, want UnknownOutcome", r.Status)
 	}
 }
 
@@ -111,14 +113,14 @@ func TestBackpressure_StreamThatNeverPausesIsNotCutOff(t *testing.T) {
 	for range 100 {
 		resptest.Check(t, c.Exchange("NG\r\nPI"), "+PONG")
 		if why := reaped(h, c, time.Second); why != "" {
-			t.Fatalf("cut off: %s", why)
+			t.Fatalf("an active connection was closed with reason %s", why)
 		}
 	}
 	if why := reaped(h, c, 31*time.Second); why != "frame_timeout" {
-		t.Errorf("31 s in one command: %q", why)
+		t.Errorf("after 31s in one command, close reason = %q, want frame_timeout", why)
 	}
 	if why := reaped(h, c, time.Second); why != "" {
-		t.Errorf("counted twice: %s", why)
+		t.Errorf("the connection was closed a second time, with reason %s", why)
 	}
 }
 
@@ -149,10 +151,10 @@ func TestFrameTimeout_DoesNotCountTheWorkOfTheServer(t *testing.T) {
 	c.Exchange("NG\r\nPI")
 	c.Session.FrontEnd = fast
 	if why := reaped(h, c, 29*time.Second); why != "" {
-		t.Errorf("the connection was closed 29 s after a slow command: %s", why)
+		t.Errorf("the connection was closed 29s after a slow command: %s", why)
 	}
 	if why := reaped(h, c, 2*time.Second); why != "frame_timeout" {
-		t.Errorf("after 31 s in the next command, got the reason %q, want frame_timeout", why)
+		t.Errorf("after 31s in the next command, close reason = %q, want frame_timeout", why)
 	}
 }
 
@@ -172,7 +174,8 @@ func TestBackpressure_WaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
 		}
 	}
 	if got := c.Take(); got != "" || c.Session.Queue.Free != nil {
-		t.Fatalf("%q went out, and the first wait is free: %v", got, c.Session.Queue.Free != nil)
+		t.Fatalf("before the first reply was delivered: output = %q, reply freed = %v; want no output and false",
+			got, c.Session.Queue.Free != nil)
 	}
 	c.Session.Complete(first)
 	resptest.Check(t, c.Take(), "+OK", "+OK", "+OK")
@@ -185,7 +188,7 @@ func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 	c := h.Connect()
 	resptest.Check(t, c.Exchange("AUTH root root\r\n*1\r\nx"), "+OK", "-ERR Protocol error: expected '$', got 'x'")
 	if !(&session.Connection{Session: c.Session}).State().Over() || c.Session.Queue.Open != 0 {
-		t.Error("the session goes on")
+		t.Error("the session is still active after a protocol error")
 	}
 }
 
@@ -196,7 +199,7 @@ func TestNativeCommand_WhoseReplyExceedsAFrameGetsAnError(t *testing.T) {
 	n := h.ConnectNative()
 	reads := strings.Fields("VEGA EXEC 0 2 GET k 2 GET k")
 	if r := n.RoundTrip(harness.Command(0, 2, reads...)); r.Status != wire.TooLarge {
-		t.Errorf("a transaction of reads: %v", r.Status)
+		t.Errorf("read-only transaction with an oversized reply: status = %v, want TooLarge", r.Status)
 	}
 	const script = "redis.call('INCR', 'n') local value = redis.call('GET', 'k') return {value, value}"
 	resptest.Check(t, string(n.RoundTrip(harness.Command(0, 2, "EVAL", script, "0")).Body),

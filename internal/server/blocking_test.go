@@ -102,11 +102,11 @@ func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
 			select {
 			case job := <-done:
 				if seen[job] {
-					t.Fatalf("%q was handed out twice", job)
+					t.Fatalf("%q was delivered twice", job)
 				}
 				seen[job] = true
 			case <-expired:
-				t.Fatalf("%d of %d jobs were handed out", len(seen), jobs)
+				t.Fatalf("timed out after %d of %d jobs were delivered", len(seen), jobs)
 			}
 		}
 		stop(h, harness.Timeout)
@@ -122,7 +122,7 @@ func TestBLPop_ServerThatStopsReleasesBlockedClients(t *testing.T) {
 		c.Send("BLPOP a 0")
 		h.AwaitBlocked(1)
 		if took := stop(h, harness.Timeout); took > harness.Timeout/2 {
-			t.Errorf("the server stopped after %v", took)
+			t.Errorf("shutdown with a blocked client took %v, want at most %v", took, harness.Timeout/2)
 		}
 		c.WantNext("-UNBLOCKED...")
 	})
@@ -141,7 +141,7 @@ func TestRetry_OfACommandThatFindsTheNodeBusyIsShownOnce(t *testing.T) {
 	c.Want("v", "GET k")
 	monitor.WantNext(resptest.Contains(`"SET" "k" "v"`), resptest.Contains(`"GET" "k"`))
 	if left := busy.Refusals.Load(); left > 0 {
-		t.Errorf("%d refusals are left", left)
+		t.Errorf("%d injected rejections were not triggered, want 0", left)
 	}
 }
 
@@ -194,6 +194,6 @@ func TestBLPop_DoesNotTimeOutWhileItsBackendIsBusy(t *testing.T) {
 	busy.refusals.Store(30) // stay busy for much longer than the timeout
 	c.Want([]any{"q", "a"}, "BLPOP q 0.001")
 	if left := busy.refusals.Load(); left > 0 {
-		t.Errorf("%d refusals are left", left)
+		t.Errorf("%d injected rejections were not triggered, want 0", left)
 	}
 }

@@ -48,11 +48,11 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 			for i := 0; i < 300 && !strings.Contains(reply, "buffer-limit"); i++ {
 				reply = hog.Exchange(test.again)
 				if used := h.Server.Buffers.Used(); used > testBufferLimit {
-					t.Fatalf("%d bytes are used", used)
+					t.Fatalf("Buffers.Used() = %d, want at most %d", used, testBufferLimit)
 				}
 			}
 			if !strings.Contains(reply, "-ERR "+request.ErrBuffersTooSmall.Text) {
-				t.Fatalf("last reply: %.100q", reply)
+				t.Fatalf("last reply = %.100q, want ErrBuffersTooSmall", reply)
 			}
 			other.Want("+OK", "SET a b")
 			other.Want("b", `EVAL "return redis.call('GET', 'a')" 0`)
@@ -63,7 +63,7 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 			hog.DoAll("UNWATCH", "SCRIPT FLUSH")
 			other.Do("SCRIPT FLUSH")
 			if used := h.Server.Buffers.Used(); used != idle {
-				t.Errorf("%d bytes stay charged", used-idle)
+				t.Errorf("%d bytes are still charged after cleanup, want 0", used-idle)
 			}
 		})
 	}
@@ -88,7 +88,7 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	})
 	for body, want := range map[string]wire.Status{"small": wire.OK, large: wire.Busy} {
 		if got := n.RoundTrip(wire.Request{Op: wire.OpPing, Body: []byte(body)}); got.Status != want {
-			t.Errorf("a native request of %d bytes: %v", len(body), got.Status)
+			t.Errorf("native request of %d bytes: status = %v, want %v", len(body), got.Status, want)
 		}
 	}
 }
@@ -120,7 +120,8 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 				others := h.Server.Buffers.Available() - 100<<10
 				h.Server.Buffers.Add(int(others))
 				other.Want("+OK", "SET k", strings.Repeat("x", 200<<10))
-				suite.Eventually(t, "free memory", func() bool { return h.Server.Buffers.Used() < others+1<<20 })
+				suite.Eventually(t, "the memory to be freed",
+					func() bool { return h.Server.Buffers.Used() < others+1<<20 })
 			})
 		})
 	}
@@ -142,12 +143,13 @@ func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 	}
 	_, bytes := h.Server.Scripts.Cached()
 	if bytes < testBufferLimit/16 || bytes > testBufferLimit/8 || h.Server.Buffers.Used() < int64(bytes) {
-		t.Errorf("the cache has %d bytes, and %d are charged", bytes, h.Server.Buffers.Used())
+		t.Errorf("the script cache holds %d bytes and %d are charged; want 1/16 to 1/8 of the limit, "+
+			"all of it charged", bytes, h.Server.Buffers.Used())
 	}
 	library := "#!lua name=l\n" +
 		"redis.register_function{function_name='f', callback=function() end, description=('x'):rep(2e6)}"
 	if got := c.Do("FUNCTION", "LOAD", library); !strings.Contains(got, "buffer-limit") {
-		t.Errorf("a large library: %q", got)
+		t.Errorf("FUNCTION LOAD of a large library = %q, want a buffer-limit error", got)
 	}
 }
 
@@ -164,7 +166,7 @@ func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
 	for size, refused := range map[int]bool{100: false, 10 << 10: true} {
 		n.Session.Input(harness.Frame(1, wire.OpPing, 0, make([]byte, size)))
 		if got := n.Take(); got == "" || strings.Contains(got, request.ErrBuffersFull.Text) != refused {
-			t.Errorf("%d bytes: %.100q", size, got)
+			t.Errorf("ping of %d bytes = %.100q, want rejected = %v", size, got, refused)
 		}
 	}
 }
@@ -175,7 +177,7 @@ func TestBufferLimit_CountsTheFirstPartOfACommand(t *testing.T) {
 		h.Connect().Exchange("*30000\r\n" + strings.Repeat("$0\r\n\r\n", 10_000))
 	}
 	if used := h.Server.Buffers.Used(); used > testBufferLimit {
-		t.Errorf("%d bytes are used", used)
+		t.Errorf("Buffers.Used() = %d, want at most %d", used, testBufferLimit)
 	}
 }
 
@@ -183,11 +185,12 @@ func TestWait_KeepsNoJobAfterItsReply(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Do(`EVAL "return string.rep('x', 100000)" 0`)
 	if c.Session.Queue.Free == nil {
-		t.Fatal("no wait is kept for reuse")
+		t.Fatal("the free list of pending replies is empty, want an entry to reuse")
 	}
 	for w := c.Session.Queue.Free; w != nil; w = w.Next {
 		if w.Reply.Step != nil || w.Then != nil {
-			t.Error("a free wait still refers to its job, whose memory buffer-limit does not count")
+			t.Error("a freed pending reply still references its job, whose memory no longer counts " +
+				"toward buffer-limit")
 		}
 	}
 }
@@ -201,7 +204,7 @@ func TestPool_LeavesRoomForRequestsAndOperators(t *testing.T) {
 	for i := 0; !strings.HasPrefix(hog.Do("SUBSCRIBE", fmt.Sprint(i, strings.Repeat("x", 10<<10))), "-OOM"); i++ {
 	}
 	if used := h.Server.Buffers.Pool.Used(); used < testBufferLimit/2 {
-		t.Errorf("subscriptions got %d bytes, want more than half of buffer-limit", used)
+		t.Errorf("subscriptions use %d bytes, want at least half of buffer-limit", used)
 	}
 	first := dialRESP(h)
 	first.Want("+OK", "SET k", strings.Repeat("x", 100<<10))

@@ -34,7 +34,7 @@ func TestClientControl_AnswersAsRedisDoes(t *testing.T) {
 	c.Want("", "CLIENT LIST TYPE pubsub")
 	c.Exchange(resptest.Inline("CLIENT KILL SKIPME no TYPE normal"))
 	if !c.Session.Closing {
-		t.Error("a client that kills itself stays")
+		t.Error("the session is not closing after the client killed itself")
 	}
 }
 
@@ -45,7 +45,7 @@ func TestClientKill_DisconnectsTheClient(t *testing.T) {
 		victim := dialRESP(h)
 		dialRESP(h).Want(1, "CLIENT KILL ID", victim.Int("CLIENT ID"))
 		if n, err := victim.Read(make([]byte, 10)); err == nil {
-			t.Errorf("%d bytes after CLIENT KILL", n)
+			t.Errorf("read %d bytes after CLIENT KILL, want a closed connection", n)
 		}
 		victim.WantClosed()
 	})
@@ -66,18 +66,18 @@ func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 	}
 	for i := range want {
 		if !strings.HasSuffix(lines[i], fmt.Sprintf(" [2 127.0.0.1:4000] %s", want[i])) || lines[i][0] != '+' {
-			t.Errorf("%q, want %s", lines[i], want[i])
+			t.Errorf("MONITOR line = %q, want it to end with %s", lines[i], want[i])
 		}
 	}
 	other.Do(`EVAL "return redis.call('GET', KEYS[1])" 1 k`)
 	watching.Session.Complete(<-watching.Delivered)
 	watching.Collect()
 	if text := watching.Take(); !strings.Contains(text, ` [2 lua] "GET" "k"`) {
-		t.Errorf("a command of a script: %q", text)
+		t.Errorf("MONITOR showed %q, want the GET issued by the script", text)
 	}
 	watching.Do("RESET")
 	if other.Do("GET k"); h.Server.Redis().Hooks.Active.Load() {
-		t.Error("after RESET, commands are still shown")
+		t.Error("the MONITOR hook is still active after RESET")
 	}
 }
 
@@ -99,7 +99,7 @@ func TestClientPause_PausedClientsCountAsBlocked(t *testing.T) {
 		writer.Send("SET a 2")
 		h.AwaitBlocked(1)
 		if took := stop(h, harness.Timeout); took > harness.Timeout/2 {
-			t.Errorf("with a paused client, the server stopped after %v", took)
+			t.Errorf("shutdown with a paused client took %v, want at most %v", took, harness.Timeout/2)
 		}
 		writer.WantNext("-...")
 	})
@@ -118,7 +118,7 @@ func TestClientPause_MakesClientsWait(t *testing.T) {
 			p.Want("1", "GET a")
 		})
 		if took := time.Since(began); took < 100*time.Millisecond {
-			t.Errorf("the write has waited for %v", took)
+			t.Errorf("the paused write took %v, want at least 100ms", took)
 		}
 		began = time.Now()
 		pipeline(h, func(p *resptest.Pipeline) {
@@ -127,7 +127,7 @@ func TestClientPause_MakesClientsWait(t *testing.T) {
 			p.Want("1", "GET a")
 		})
 		if took := time.Since(began); took > 50*time.Second {
-			t.Errorf("after UNPAUSE, a read has waited for %v", took)
+			t.Errorf("a read after CLIENT UNPAUSE took %v, want no delay", took)
 		}
 	})
 }

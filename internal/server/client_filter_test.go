@@ -42,7 +42,7 @@ func TestClientList_TakesTheFiltersOfValkey(t *testing.T) {
 			got = found.String()
 		}
 		if got != want {
-			t.Errorf("%s: %q, want %q", filter, got, want)
+			t.Errorf("CLIENT LIST %s = %q, want %q", filter, got, want)
 		}
 	}
 	c.Want(1, "CLIENT KILL ID 1 2 NOT-NAME idle")
@@ -61,7 +61,7 @@ func TestShutdown_SafeKeepsTheMajorities(t *testing.T) {
 	c := h.Connect()
 	if got := c.Exchange(resptest.Inline("SHUTDOWN SAFE FAILOVER")); !strings.Contains(got,
 		"8 partitions would have no majority") || stopped {
-		t.Fatalf("SHUTDOWN SAFE returned %q (stopped: %v), want a refusal that names 8 partitions", got, stopped)
+		t.Fatalf("SHUTDOWN SAFE returned %q (stopped: %v), want an error that mentions 8 partitions", got, stopped)
 	}
 	p.SetTopology(threeNodes(8))
 	if got := c.Exchange(resptest.Inline("SHUTDOWN SAFE FAILOVER")); !stopped {
@@ -78,9 +78,9 @@ func TestShutdown_SaveKeepsAnInMemoryNodeRunningUnlessForced(t *testing.T) {
 	c := h.Connect()
 	if got := c.Exchange(resptest.Inline("SHUTDOWN SAVE")); !strings.Contains(got, "cannot write snapshots") ||
 		stopped {
-		t.Fatalf("got %q and stopped: %t, want an error from a running server", got, stopped)
+		t.Fatalf("SHUTDOWN SAVE returned %q (stopped: %t), want an error and a running server", got, stopped)
 	}
 	if got := h.Connect().Exchange(resptest.Inline("SHUTDOWN SAVE FORCE")); !stopped {
-		t.Errorf("got %q, want the server to stop", got)
+		t.Errorf("SHUTDOWN SAVE FORCE returned %q, want the server to stop", got)
 	}
 }

@@ -81,7 +81,7 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 			rt.Fatalf("got %.300q\nwant %.300q\n%s", got, want.String(), strings.Join(asked, "\n"))
 		}
 		if c.CopiedBytes() != 0 {
-			rt.Fatalf("%d bytes of reads stay counted", c.CopiedBytes())
+			rt.Fatalf("CopiedBytes() = %d after all reads completed, want 0", c.CopiedBytes())
 		}
 	})
 }
@@ -117,13 +117,15 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 			conn.Session.Resume()
 			out := conn.Discard()
 			if out == 0 || out > session.PauseOutput+2*size {
-				t.Fatalf("%s: %d bytes of output at once after %d", name, out, taken)
+				t.Fatalf("%s: got %d bytes of output after draining %d, want a non-zero amount within "+
+					"the output limit", name, out, taken)
 			}
 			taken += out
 		}
 		conn.Session.Resume()
 		if !conn.Session.Idle() || conn.Session.Queue.Head != nil || h.Server.InFlight.Load() != 0 {
-			t.Errorf("%s: %d waits, parked %v, %d in flight at the end", name, conn.Session.Queue.Open,
+			t.Errorf("%s: after draining, %d replies are pending, Paused = %v and %d requests are in "+
+				"flight; want an idle session", name, conn.Session.Queue.Open,
 				conn.Session.Paused, h.Server.InFlight.Load())
 		}
 	}
@@ -150,13 +152,13 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 		"ASKING":     "+OK\r\n", "PING": "+PONG\r\n",
 	} {
 		if got := c.Try(command); got != want {
-			t.Errorf("%s: %q, want %q", command, got, want)
+			t.Errorf("%s = %q, want %q", command, got, want)
 		}
 	}
 	p.SetLeader("[2001:db8::7]:7000", 1)
 	got, want := c.Try("GET "+there), fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(there)))
 	if got != want {
-		t.Errorf("%q, want %q", got, want)
+		t.Errorf("GET with an IPv6 leader = %q, want %q", got, want)
 	}
 	// A redirection that is pipelined after a waiting command must stay in order.
 	c.Try("GET "+here, "GET "+nowhere, "SET "+there+" v", "GET "+h.KeyIn(4))
@@ -165,7 +167,7 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	p.Grant(0, partition.NoLeaderError(2))
 	got, want = c.Ready(), "$-1\r\n"+down+fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(there)))+down
 	if got != want {
-		t.Errorf("%q, want %q", got, want)
+		t.Errorf("pipelined replies = %q, want %q", got, want)
 	}
 }
 
@@ -214,10 +216,10 @@ func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 		{"VEGA CONSISTENCY", "linearizable", nil},
 	} {
 		if got := c.Try(step.commands); !resptest.Match(got, step.want) {
-			t.Errorf("%s: %q, want %v", step.commands, got, step.want)
+			t.Errorf("%s = %q, want %v", step.commands, got, step.want)
 		}
 		if asked := p.TakeBarriers(); fmt.Sprint(asked) != fmt.Sprint(step.asked) {
-			t.Errorf("%s asked for %v, want %v", step.commands, asked, step.asked)
+			t.Errorf("%s requested the read barriers %v, want %v", step.commands, asked, step.asked)
 		}
 	}
 }

@@ -23,7 +23,8 @@ func TestCommandLog_HasLargeRequestsAndRepliesOnce(t *testing.T) {
 	value := strings.Repeat("v", 100_000)
 	requestBytes := len(resptest.Command("SET k", value))
 	replyBytes := len(resptest.Bulk(value))
-	for name, limit := range map[string]int{"each command is measured": 1000, "only large ones are": 90_000} {
+	for name, limit := range map[string]int{"every command is measured": 1000,
+		"only large commands are measured": 90_000} {
 		t.Run(name, func(t *testing.T) {
 			c := harness.New(t, harness.Options{}).Connect()
 			c.Want("+OK", "CONFIG SET commandlog-request-larger-than", limit, "commandlog-reply-larger-than", limit)
@@ -94,12 +95,12 @@ func TestHotKeysCommand_AddsUpBytesByKeyUntilItsTimeIsOver(t *testing.T) {
 	h.Clock.Advance(11 * time.Second)
 	c.DoAll(slices.Repeat([]string{"GET late"}, 10)...)
 	if h.Server.Redis().Hooks.Active.Load() {
-		t.Error("commands are still measured after the duration")
+		t.Error("commands are still being measured after DURATION has elapsed")
 	}
 
 	report := hotKeysReport(c)
 	if len(report) != 9 {
-		t.Errorf("the report has the fields %q, want 9", report)
+		t.Errorf("the report has the fields %q, want 9 fields", report)
 	}
 	resptest.Check(t, report["tracking-active"], 0)
 	resptest.Check(t, report["collection-duration-ms"], 10_000)
@@ -129,7 +130,7 @@ func TestHotKeysCommand_CountsDeferredCommandsOfTheChosenSlots(t *testing.T) {
 	resptest.Check(t, report["by-net-bytes"], []any{"a", bytesPerSet})
 	resptest.Check(t, report["by-cpu-time-us"], []any{"a", resptest.AnyInt})
 	if resptest.Match(report["by-cpu-time-us"], []any{"a", 0}) {
-		t.Error("the deferred command has no CPU time")
+		t.Error("CPU time of the deferred command = 0, want more")
 	}
 }
 
@@ -143,7 +144,7 @@ func TestInfo_KeySizesAreThoseOfRedis(t *testing.T) {
 		"db2_distrib_lists_items:1K=1\r\n"
 	c.Want(want, "INFO keysizes")
 	if strings.Contains(c.Do("INFO all"), "Keysizes") {
-		t.Error("INFO all has the section Keysizes, which visits all keys")
+		t.Error("INFO all includes the Keysizes section, which must be opt-in because it scans all keys")
 	}
 }
 
@@ -164,7 +165,7 @@ func TestInfo_HasWhatExportersAndLibrariesLookFor(t *testing.T) {
 		"HELLO 2":           `\nbf\r`,
 	} {
 		if got := c.Do(line); !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("%s returned %q, want a match of %s", line, got, want)
+			t.Errorf("%s returned %q, want a match for %s", line, got, want)
 		}
 	}
 }
@@ -178,7 +179,7 @@ func TestInfo_HasTheFieldsThatDashboardsRead(t *testing.T) {
 	} {
 		for field := range strings.FieldsSeq(fields) {
 			if !strings.Contains(info, "\n"+field+":") {
-				t.Errorf("%s reads %s", program, field)
+				t.Errorf("INFO is missing the field %s, which %s reads", field, program)
 			}
 		}
 	}

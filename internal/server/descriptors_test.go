@@ -21,7 +21,7 @@ func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
 		h.Connect()
 	}
 	if got := h.Server.MaxConnections(h.Server.Live.Current()); got != 10 {
-		t.Errorf("%d connections are allowed, want 10", got)
+		t.Errorf("MaxConnections() = %d, want 10", got)
 	}
 }
 
@@ -37,7 +37,7 @@ func TestMaxConnections_DefaultCausesNoWarningWithLittleMemory(t *testing.T) {
 		c.MaxConnections = limit
 		shared.CheckConnections(&c)
 		if !strings.Contains(log.String(), want) || (want == "" && log.Len() > 0) {
-			t.Errorf("with max-connections %d, the log has %q, want %q", limit, log.String(), want)
+			t.Errorf("with max-connections %d, log = %q, want %q", limit, log.String(), want)
 		}
 	}
 }

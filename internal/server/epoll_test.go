@@ -61,7 +61,7 @@ func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 			conns = append(conns, conn)
 		}
 		// The server may never see the connections that were reset, so do not wait for all 200.
-		suite.Eventually(t, "they are open", func() bool { return h.Server.Stats().Accepted > 160 })
+		suite.Eventually(t, "the connections are accepted", func() bool { return h.Server.Stats().Accepted > 160 })
 		stop(h, harness.Timeout)
 		for _, conn := range conns {
 			conn.Close()
@@ -111,7 +111,7 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 		}
 	}
 	defer func() { t.Logf("%d of %d commands were served", h.Server.Stats().Calls, 102*n) }()
-	suite.Eventually(t, "all has been served", func() bool { return h.Server.Stats().Calls == uint64(102*n) })
+	suite.Eventually(t, "all commands are served", func() bool { return h.Server.Stats().Calls == uint64(102*n) })
 	working := memoryInUse()
 	h.Clock.Advance(2 * session.TrimAfter)
 	h.Server.ReapAll(h.Server.NowMs())
@@ -130,10 +130,11 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	fds = nil
 	suite.Eventually(t, "all connections are closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
 	before := memoryInUse()
-	t.Logf("%d connections hold %d bytes each, %d right after work", n, (idle-before)/int64(n),
+	t.Logf("%d connections hold %d bytes each when idle, and %d right after their commands",
+		n, (idle-before)/int64(n),
 		(working-before)/int64(n))
 	if (idle-before)/int64(n) > each {
-		t.Errorf("an idle connection holds %d bytes, more than %d", (idle-before)/int64(n), each)
+		t.Errorf("an idle connection holds %d bytes, want at most %d", (idle-before)/int64(n), each)
 	}
 }
 

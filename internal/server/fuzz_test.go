@@ -73,11 +73,11 @@ func FuzzSession(f *testing.F) {
 		}
 		runtime.ReadMemStats(&after)
 		if got, most := after.TotalAlloc-before.TotalAlloc, fuzzAllocBase+fuzzAllocPerInput*uint64(len(data))+fuzzAllocPerOutput*uint64(len(out)); got > most {
-			t.Errorf("%d bytes of input and %d of output took %d bytes of memory, more than %d", len(data),
+			t.Errorf("%d bytes of input and %d of output allocated %d bytes, want at most %d", len(data),
 				len(out), got, most)
 		}
 		if err := wellFormed(c.Session.Protocol, out); err != nil {
-			t.Errorf("%v in %.300q", err, out)
+			t.Errorf("malformed output: %v in %.300q", err, out)
 		}
 	})
 }
@@ -152,7 +152,7 @@ func wellFormed(p metrics.Protocol, out []byte) error {
 	return nil
 }
 
-var errShort = errors.New("cut off")
+var errShort = errors.New("output is truncated")
 
 // replyLength returns the length of the RESP reply at the start of out.
 func replyLength(out []byte, depth int) (int, error) {
@@ -161,11 +161,11 @@ func replyLength(out []byte, depth int) (int, error) {
 	case !found:
 		return 0, errShort
 	case depth > 8:
-		return 0, errors.New("nested too deep")
+		return 0, errors.New("reply is nested too deeply")
 	case len(line) == 0:
-		return 0, errors.New("an empty line")
+		return 0, errors.New("empty line")
 	case bytes.ContainsAny(line, "\r\n"):
-		return 0, errors.New("half an end of line")
+		return 0, errors.New("stray CR or LF")
 	}
 	n := len(line) + 2
 	kind := line[0]
@@ -177,16 +177,16 @@ func replyLength(out []byte, depth int) (int, error) {
 		_, ok := resp.ParseInt([]byte(rest))
 		return n, orErr(ok, "not an integer: "+rest)
 	case '_':
-		return n, orErr(rest == "", "a null with text")
+		return n, orErr(rest == "", "null followed by text")
 	case '#':
-		return n, orErr(rest == "t" || rest == "f", "no boolean")
+		return n, orErr(rest == "t" || rest == "f", "invalid boolean")
 	case ',', '(':
-		return n, orErr(rest != "", "no number")
+		return n, orErr(rest != "", "empty number")
 	}
 	count, err := strconv.Atoi(rest)
 	switch {
 	case err != nil || count < -1 || (count == -1 && !strings.ContainsRune("$*", rune(kind))):
-		return 0, fmt.Errorf("length %.20q of %q", rest, kind)
+		return 0, fmt.Errorf("invalid length %.20q for type %q", rest, kind)
 	case count == -1:
 		return n, nil
 	case kind == '$' || kind == '=':
@@ -197,7 +197,7 @@ func replyLength(out []byte, depth int) (int, error) {
 	case kind == '%':
 		count *= 2
 	case kind != '*' && kind != '~' && kind != '>':
-		return 0, fmt.Errorf("a reply of kind %q", kind)
+		return 0, fmt.Errorf("unknown reply type %q", kind)
 	}
 	for range count {
 		k, err := replyLength(out[n:], depth+1)

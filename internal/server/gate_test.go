@@ -31,18 +31,18 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 		reader := dialRESP(h)
 		value := strings.Repeat("x", size)
 		writer.SendRaw(resptest.Command("SET k", value) + strings.Repeat("GET k\r\n", gets))
-		suite.Eventually(t, "replies wait for the log",
+		suite.Eventually(t, "replies are waiting for the log",
 			func() bool { return h.Server.Stats().OutputBytes >= netloop.PauseOutput })
 		reader.Want("value", "GET other")
 		if held := h.Server.Stats().OutputBytes; held > 2*netloop.PauseOutput+2*size {
-			t.Errorf("%d bytes of replies wait", held)
+			t.Errorf("OutputBytes = %d during the stall, want at most %d", held, 2*netloop.PauseOutput+2*size)
 		}
 		release()
 		writer.WantNext("+OK")
 		for range gets {
 			writer.WantNext(value)
 		}
-		suite.Eventually(t, "no output is counted", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
 	})
 }
 
@@ -62,10 +62,10 @@ func TestDurability_FullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
 		frame, n, err := wire.ParseFrame(out, h.Server.Limits.MaxFrame)
 		var reply wire.Response
 		if err != nil || n == 0 || reply.Decode(frame) != nil {
-			t.Fatalf("not a reply: %.40q, %v", out, err)
+			t.Fatalf("cannot parse the reply %.40q: %v", out, err)
 		}
 		if reply.Status != wire.OK {
-			t.Errorf("write %d: %v", reply.ID, reply.Status)
+			t.Errorf("write %d: status = %v, want OK", reply.ID, reply.Status)
 		}
 		out = out[n:]
 	}

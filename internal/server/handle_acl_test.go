@@ -47,7 +47,7 @@ func TestACL_AnswersItsSubcommands(t *testing.T) {
 		"reason auth", "object AUTH", "reason key", "object other", "object config|get", "username shop",
 	} {
 		if !strings.Contains(resptest.Words(log), part+" ") {
-			t.Errorf("ACL LOG has no %q: %q", part, log)
+			t.Errorf("ACL LOG does not contain %q: %q", part, log)
 		}
 	}
 	if got := c.DoAll("ACL LOG RESET", "ACL LOG", "ACL GENPASS 5"); !strings.HasPrefix(got, "+OK\r\n*0\r\n$2\r\n") {
@@ -123,11 +123,12 @@ func TestSetUser_EndsTheSubscribersThatLoseAChannel(t *testing.T) {
 	loses.DoAll("AUTH bob any", "PSUBSCRIBE b*")
 	root.Do("ACL SETUSER bob resetchannels &a")
 	if keeps.Session.Disconnecting.Load() || !loses.Session.Disconnecting.Load() {
-		t.Error(root.Do("CLIENT LIST"))
+		t.Errorf("want only the client that lost its channel to be disconnected; CLIENT LIST = %q",
+			root.Do("CLIENT LIST"))
 	}
 	if got := root.Exchange(resptest.Inline("AUTH bob any", "ACL DELUSER bob", "PING")); got != "+OK\r\n:1\r\n" ||
 		!root.Session.Closing {
-		t.Errorf("a client that removes its own user: %q", got)
+		t.Errorf("a client that deleted its own user received %q, want OK, 1 and a closed connection", got)
 	}
 }
 
@@ -159,6 +160,6 @@ func TestSubkeyEvents_NeedTheRightToReadTheKey(t *testing.T) {
 	got := c.Take()
 	if strings.Contains(got, "hidden") || !strings.Contains(got, "shown") ||
 		!strings.Contains(got, "__keyspace@0__:w") {
-		t.Errorf("the subscriber received %q, want only the messages that its user may see", got)
+		t.Errorf("the subscriber received %q, want only the messages that its user is permitted to see", got)
 	}
 }

@@ -98,7 +98,7 @@ func TestAuth_OnlyAuthenticationIsServedBeforeAuthentication(t *testing.T) {
 	for _, command := range []string{"GET a", "SET a 1", "INFO", "CONFIG GET *", "CLIENT LIST", "COMMAND",
 		"KEYS *", "SHUTDOWN", "PING", "CLUSTER SLOTS", "FLUSHALL", "HELLO 3"} {
 		if got := h.Connect().Do(command); !strings.HasPrefix(got, "-NOAUTH ") {
-			t.Errorf("%s before authentication: %.80q", command, got)
+			t.Errorf("%s before authentication = %.80q, want NOAUTH", command, got)
 		}
 	}
 	h.Connect().Want("+OK", "QUIT")
@@ -107,12 +107,12 @@ func TestAuth_OnlyAuthenticationIsServedBeforeAuthentication(t *testing.T) {
 func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
 	h := guarded(t, harness.Options{})
 	for name, input := range map[string]string{
-		"11 arguments":      "*11\r\n",
-		"an argument 16 K":  "*2\r\n$4\r\nAUTH\r\n$16385\r\n",
-		"a huge argument":   "*2\r\n$4\r\nAUTH\r\n$18446744073709551615\r\n",
-		"a negative count":  "*-5\r\n$4\r\nAUTH\r\n$-2\r\n",
-		"an endless line":   strings.Repeat("A", 1<<20),
-		"endless questions": strings.Repeat("GET a\r\n", 1000),
+		"11 arguments":            "*11\r\n",
+		"an argument over 16 KiB": "*2\r\n$4\r\nAUTH\r\n$16385\r\n",
+		"a huge argument":         "*2\r\n$4\r\nAUTH\r\n$18446744073709551615\r\n",
+		"a negative count":        "*-5\r\n$4\r\nAUTH\r\n$-2\r\n",
+		"an endless line":         strings.Repeat("A", 1<<20),
+		"endless commands":        strings.Repeat("GET a\r\n", 1000),
 	} {
 		c := h.Connect()
 		c.Session.Input([]byte(input))
@@ -120,10 +120,10 @@ func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
 			continue
 		}
 		if !c.Session.Closing {
-			t.Errorf("%s: the connection stays open, output %.80q", name, c.Take())
+			t.Errorf("%s: the connection is still open, want it closed; output: %.80q", name, c.Take())
 		}
 		if out := c.Take(); len(out) > 2*redis.UnauthenticatedOutput {
-			t.Errorf("%s: %d bytes of output", name, len(out))
+			t.Errorf("%s: got %d bytes of output, want at most %d", name, len(out), 2*redis.UnauthenticatedOutput)
 		}
 	}
 }
@@ -171,16 +171,16 @@ func TestAuth_WrongPasswordsAreRefusedAndLimited(t *testing.T) {
 		case strings.HasPrefix(got, "-ERR too many failed logins"):
 			limited++
 		case got != "-WRONGPASS invalid username-password pair or user is disabled.\r\n":
-			t.Errorf("a wrong password: %q", got)
+			t.Errorf("AUTH with a wrong password = %q, want WRONGPASS or a lockout error", got)
 		}
 	}
 	if limited != 5 {
-		t.Errorf("%d of 10 wrong passwords were turned away unheard, want 5", limited)
+		t.Errorf("%d of 10 attempts were rejected by the rate limit, want 5", limited)
 	}
 	h.Clock.Advance(time.Minute)
 	h.Connect().Want("+OK", "AUTH root root")
 	if st := h.Server.Stats(); st.AuthFailures != 10 {
-		t.Errorf("%d failures counted, want 10", st.AuthFailures)
+		t.Errorf("AuthFailures = %d, want 10", st.AuthFailures)
 	}
 }
 
@@ -211,7 +211,8 @@ func TestAuth_StalePasswordLocksNobodyOutAndALockoutIsReported(t *testing.T) {
 	lockouts := h.Server.Stats().AuthLockouts
 	lines := strings.Count(log.String(), "is locked out")
 	if lockouts != 2 || lines != 1 || strings.Contains(log.String(), "guess") {
-		t.Errorf("%d refusals are counted, want 2, and one line without a password in the log:\n%s", lockouts, &log)
+		t.Errorf("AuthLockouts = %d, want 2 and a single log line that contains no password; log:\n%s",
+			lockouts, &log)
 	}
 }
 
@@ -223,18 +224,19 @@ func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
 		c := h.Connect()
 		reply := harness.ParseServerHello(t, c.Exchange(string(hello.Append(nil))))
 		if reply.Status != want || c.Session.Closing != (want != wire.OK) {
-			t.Errorf("password %q: status %v, closing %v", password, reply.Status, c.Session.Closing)
+			t.Errorf("password %q: status = %v, closing = %v; want %v, closing only on failure",
+				password, reply.Status, c.Session.Closing, want)
 		}
 	}
 	anonymous := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 	reply := harness.ParseServerHello(t, h.Connect().Exchange(string(anonymous.Append(nil))))
 	if reply.Status != wire.Unauthenticated {
-		t.Errorf("without credentials: %v", reply.Status)
+		t.Errorf("handshake without credentials: status = %v, want Unauthenticated", reply.Status)
 	}
 	future := wire.ClientHello{MinVersion: 7, MaxVersion: 9}
 	reply = harness.ParseServerHello(t, h.Connect().Exchange(string(future.Append(nil))))
 	if reply.Status != wire.UnsupportedVersion {
-		t.Errorf("a future version: %v", reply.Status)
+		t.Errorf("handshake with a future version: status = %v, want UnsupportedVersion", reply.Status)
 	}
 }
 
@@ -270,15 +272,15 @@ func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
 	c.Try("AUTH root wrong")
 	<-checking
 	if got := reaped(h, c, 20*time.Second); got != "" {
-		t.Errorf("cut off during the check: %s", got)
+		t.Errorf("closed with reason %s during the password check, want it to stay open", got)
 	}
 	close(goOn)
 	c.Settle()
 	if got := reaped(h, c, 4*time.Second); got != "" {
-		t.Errorf("cut off 4 s after the check: %s", got)
+		t.Errorf("closed with reason %s 4s after the password check, want it to stay open", got)
 	}
 	if got := reaped(h, c, 2*time.Second); got != "handshake_timeout" {
-		t.Errorf("6 s after the check: %q", got)
+		t.Errorf("6s after the password check, close reason = %q, want handshake_timeout", got)
 	}
 }
 
@@ -286,10 +288,10 @@ func TestLimits_SlowPeersAreCutOff(t *testing.T) {
 	h := guarded(t, harness.Options{Settings: func(c *config.Server) { c.IdleTimeout = time.Hour }})
 	silent := h.Connect()
 	if got := reaped(h, silent, 4*time.Second); got != "" {
-		t.Errorf("cut off after 4 s: %s", got)
+		t.Errorf("closed with reason %s after 4s, want it to stay open", got)
 	}
 	if got := reaped(h, silent, 2*time.Second); got != "handshake_timeout" {
-		t.Errorf("not authenticated after 6 s: %q", got)
+		t.Errorf("unauthenticated for 6s: close reason = %q, want handshake_timeout", got)
 	}
 
 	dripping := h.Connect()
@@ -300,16 +302,16 @@ func TestLimits_SlowPeersAreCutOff(t *testing.T) {
 		h.Clock.Advance(2 * time.Second)
 	}
 	if got := reaped(h, dripping, 11*time.Second); got != "frame_timeout" && !dripping.Session.Closing {
-		t.Errorf("a command incomplete for 31 s: %q", got)
+		t.Errorf("command incomplete for 31s: close reason = %q, want frame_timeout", got)
 	}
 
 	idle := h.Connect()
 	idle.Do("AUTH root root")
 	if got := reaped(h, idle, 59*time.Minute); got != "" {
-		t.Errorf("idle for 59 minutes: %q", got)
+		t.Errorf("idle for 59 minutes: close reason = %q, want none", got)
 	}
 	if got := reaped(h, idle, 2*time.Minute); got != "idle_timeout" {
-		t.Errorf("idle for 61 minutes: %q", got)
+		t.Errorf("idle for 61 minutes: close reason = %q, want idle_timeout", got)
 	}
 }
 
@@ -325,12 +327,12 @@ func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	var heldA, heldB, heldSmall int
 	a.Session.ChargeOutput(&heldA, 7*mib)
 	if a.Session.CheckOutput(heldA, false); a.Session.Closing {
-		t.Error("closed below the limit")
+		t.Error("a client below output-limit was closed")
 	}
 	b.Session.ChargeOutput(&heldB, 9*mib)
 	small.Session.ChargeOutput(&heldSmall, 100)
 	if small.Session.CheckOutput(heldSmall, false); small.Session.Closing {
-		t.Error("closed for the replies of others")
+		t.Error("a client was closed because of other clients' unread replies")
 	}
 	b.Session.CheckOutput(heldB, false)
 	h.Server.ReapAll(h.Server.NowMs())
@@ -342,13 +344,13 @@ func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	h.Server.ReapAll(h.Server.NowMs())
 	for c, want := range map[*harness.Conn]bool{a: false, b: true, small: false} {
 		if got := c.Session.Disconnecting.Load(); got != want {
-			t.Errorf("the client that holds %d bytes is closed: %v, want %v", c.Session.Account.Held(), got, want)
+			t.Errorf("client holding %d bytes: closed = %v, want %v", c.Session.Account.Held(), got, want)
 		}
 	}
 	b.Session.ChargeOutput(&heldB, 0)
 	a.Session.ChargeOutput(&heldA, 10*mib+1)
 	if a.Session.CheckOutput(heldA, true); !a.Session.Closing {
-		t.Error("one byte more is within output-limit")
+		t.Error("a client one byte over output-limit was not closed")
 	}
 	a.Session.ChargeOutput(&heldA, 0)
 
@@ -357,10 +359,10 @@ func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	h.Clock.Advance(29 * time.Second)
 	slow.Session.CheckOutput(10, true) // the client has read some output, which restarts the deadline
 	if got := reaped(h, slow, 29*time.Second); got != "" {
-		t.Errorf("cut off although it reads: %s", got)
+		t.Errorf("a client that is still reading was closed with reason %s", got)
 	}
 	if got := reaped(h, slow, 2*time.Second); got != "write_timeout" {
-		t.Errorf("nothing read for 31 s: %q", got)
+		t.Errorf("nothing read for 31s: close reason = %q, want write_timeout", got)
 	}
 }
 
@@ -372,11 +374,11 @@ func TestLimits_ConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
 	}
 	addr := open[0].Session.RemoteAddr
 	if ses, why := h.Server.Admit(addr, addr, open[0]); ses != nil || why != metrics.ClosedTooManyFromAddress {
-		t.Errorf("a fourth connection of one address: %v", why.String())
+		t.Errorf("fourth connection from one address: close reason = %v, want ClosedTooManyFromAddress", why.String())
 	}
 	h.Server.Remove(open[0].Session)
 	if ses, _ := h.Server.Admit(addr, addr, open[0]); ses == nil {
-		t.Error("a closed connection still counts")
+		t.Error("a closed connection still counts toward the limit")
 	}
 }
 
@@ -388,13 +390,13 @@ func TestLimits_NativeFramesPastTheLimitEndTheConnection(t *testing.T) {
 	var reply wire.Response
 	frame, n, err := wire.ParseFrame([]byte(out), 1<<20)
 	if err != nil || n == 0 {
-		t.Fatalf("no last words in %q", out)
+		t.Fatalf("output = %q, want a final error frame", out)
 	}
 	if err := reply.Decode(frame); err != nil || reply.ID != 0 || reply.Status != wire.TooLarge {
-		t.Errorf("last words: %+v, %v", reply, err)
+		t.Errorf("final frame = %+v, %v; want ID 0 and status TooLarge", reply, err)
 	}
 	if !c.Session.Closing {
-		t.Error("the connection stays open")
+		t.Error("the connection is still open after an oversized frame")
 	}
 }
 

@@ -17,7 +17,7 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 	c := h.Connect()
 	c.Do("GET before")
 	if found := h.Server.HotKeys(); len(found) != 0 {
-		t.Fatalf("%+v was counted although nobody looked", found)
+		t.Fatalf("first HotKeys() = %+v, want none, because sampling starts with that call", found)
 	}
 	for i := range 200 {
 		c.Exchange(strings.Repeat("GET hot\r\n", 80) + strings.Repeat("SET warm x\r\n", 8) +
@@ -30,19 +30,19 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 	// One in 16 of the 16,000 reads and 1,600 writes is sampled. The bounds allow for five standard
 	// deviations.
 	if reads := found[0].Reads; reads < 13_500 || reads > 18_500 || found[0].Writes != 0 {
-		t.Errorf("%.0f reads of hot", reads)
+		t.Errorf("estimated %.0f reads of hot, want about 16,000 reads and no writes", reads)
 	}
 	if writes := found[1].Writes; writes < 800 || writes > 2_400 || found[1].Reads != 0 {
-		t.Errorf("%.0f writes of warm", writes)
+		t.Errorf("estimated %.0f writes of warm, want about 1,600 writes and no reads", writes)
 	}
 
 	h.Clock.Advance(31 * time.Second)
 	c.Exchange(strings.Repeat("GET hot\r\n", 1000))
 	if h.Server.HotKeySampler.Sampling() {
-		t.Error("commands are still counted after everybody has gone")
+		t.Error("still sampling 31s after the last call to HotKeys")
 	}
 	if found := h.Server.HotKeys(); len(found) != 0 {
-		t.Errorf("old counts are shown: %+v", found)
+		t.Errorf("HotKeys() = %+v after sampling stopped, want none", found)
 	}
 }
 
@@ -55,7 +55,8 @@ func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
 	kept := h.Server.SlowLog.Commands()
 	if len(kept) != slowKept || kept[0].Command != fmt.Sprint("command", slowKept+4) ||
 		kept[slowKept-1].Command != "command5" || kept[0].Seconds != 1 {
-		t.Errorf("%d commands from %+v to %+v", len(kept), kept[0], kept[len(kept)-1])
+		t.Errorf("the slow log has %d commands, from %+v to %+v; want only the most recent ones, newest first",
+			len(kept), kept[0], kept[len(kept)-1])
 	}
 }
 

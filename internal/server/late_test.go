@@ -34,21 +34,22 @@ func TestLatency_OfAWriteIncludesTheDisk(t *testing.T) {
 	release := disk.Stall()
 	defer release()
 	writer.Send("SET k v")
-	suite.Eventually(t, "the reply waits", func() bool { return h.Server.Stats().OutputBytes > 0 })
+	suite.Eventually(t, "the reply is waiting for the disk", func() bool { return h.Server.Stats().OutputBytes > 0 })
 	began := time.Now()
 	reader.Want(nil, "GET absent")
 	if _, calls := seconds(h, "set"); calls != 0 {
-		t.Errorf("%d writes are counted before their replies", calls)
+		t.Errorf("%d writes were counted before their replies were sent, want 0", calls)
 	}
 	suite.Eventually(t, "the disk has stalled long enough", func() bool { return time.Since(began) > stalled })
 	release()
 	writer.WantNext("+OK")
 	writing, calls := seconds(h, "set")
 	if calls != 1 || writing < stalled.Seconds() {
-		t.Errorf("%d writes took %.4f s, and the disk %v", calls, writing, stalled)
+		t.Errorf("recorded %d writes taking %.4fs, want 1 taking at least the disk stall of %v",
+			calls, writing, stalled)
 	}
 	if reading, calls := seconds(h, "get"); calls != 1 || reading > writing {
-		t.Errorf("%d reads took %.4f s, without the disk", calls, reading)
+		t.Errorf("recorded %d reads taking %.4fs, want 1 that is faster than the write", calls, reading)
 	}
 }
 
@@ -60,6 +61,6 @@ func TestLatency_CommandsOfTheConsoleAreNotPartOfTheLoad(t *testing.T) {
 	h.Server.ServeUser(there, h.Server.Addr(), auth.Everybody())
 	resptest.New(t, here).Want(nil, "GET absent")
 	if s := h.Server.Stats(); s.Calls != 0 || s.Misses != 0 {
-		t.Errorf("%d calls, %d misses", s.Calls, s.Misses)
+		t.Errorf("a console command was counted as %d calls and %d misses, want 0 and 0", s.Calls, s.Misses)
 	}
 }

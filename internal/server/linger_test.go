@@ -54,14 +54,15 @@ func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 				t.Errorf("%s: the client read %q, %v, want %q and EOF", test.name, out, err, test.want)
 			}
 			conn.Close()
-			suite.Eventually(t, "the connection has gone", func() bool { return len(h.Server.Sessions.Open()) == 0 })
+			suite.Eventually(t, "the connection is closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
 		}
 		dial(h)
-		suite.Eventually(t, "the first connection is in", func() bool { return len(h.Server.Sessions.Open()) == 1 })
+		suite.Eventually(t, "the first connection is accepted",
+			func() bool { return len(h.Server.Sessions.Open()) == 1 })
 		other := dial(h)
 		write(t, other, "PING\r\n")
 		if out, err := io.ReadAll(other); !strings.HasPrefix(string(out), "-ERR max number of clients") || err != nil {
-			t.Errorf("one connection too many: %q, %v", out, err)
+			t.Errorf("a connection over the limit read %q, %v, want the max clients error and EOF", out, err)
 		}
 	})
 }
@@ -124,12 +125,12 @@ func TestStop_LosesNoReply(t *testing.T) {
 					line, err := in.ReadString('\n')
 					if err != nil {
 						if err != io.EOF || line != "" {
-							t.Errorf("client %d: %q, %v", c, line, err)
+							t.Errorf("client %d read %q, %v, want a clean EOF", c, line, err)
 						}
 						return
 					}
 					if n := replies[c].Add(1); line != fmt.Sprintf(":%d\r\n", n) {
-						t.Errorf("client %d: reply %d is %q", c, n, line)
+						t.Errorf("client %d: reply %d = %q, want the reply's own number", c, n, line)
 					}
 					if replies[c].Load()%batch == 0 {
 						<-room
@@ -149,7 +150,7 @@ func TestStop_LosesNoReply(t *testing.T) {
 		wg.Wait()
 		for c := range replies {
 			if executed, got := counter(h, fmt.Sprintf("n%d", c)), replies[c].Load(); executed != got {
-				t.Errorf("client %d: %d commands were executed, %d answered", c, executed, got)
+				t.Errorf("client %d: %d commands were executed, but %d replies were received", c, executed, got)
 			}
 		}
 	})
@@ -177,10 +178,10 @@ func TestStop_DoesNotWaitForIdleConnections(t *testing.T) {
 		dialRESP(h).Want("+PONG", "PING")
 		h.Clock.Advance(2 * time.Second)
 		if idle := h.Server.NowMs() - h.Server.Sessions.Open()[0].Status.LastActive.Load(); idle < 2000 {
-			t.Error("the session counts as busy")
+			t.Error("the session has been idle for less than 2s, want at least 2s")
 		}
 		if stop(h, harness.Timeout); len(h.Server.Sessions.Open()) != 0 {
-			t.Error("a connection is left")
+			t.Error("a connection is still open after Stop")
 		}
 	})
 }

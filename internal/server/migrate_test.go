@@ -89,7 +89,7 @@ func TestMigrate_LosesNoWriteOfOtherClients(t *testing.T) {
 		for reply := ""; reply != "+OK\r\n"; {
 			if reply = mover.Do("MIGRATE " + at + " " + key + " 0 5000 REPLACE"); reply != "+OK\r\n" &&
 				!strings.HasPrefix(reply, "-TRYAGAIN") {
-				t.Fatal(reply)
+				t.Fatalf("MIGRATE = %q, want OK or TRYAGAIN", reply)
 			}
 		}
 		writer.Wait()

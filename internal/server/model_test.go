@@ -318,7 +318,7 @@ func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
 						for at < min(len(got), want.Len()) && got[at] == want.String()[at] {
 							at++
 						}
-						rt.Fatalf("after %d bytes of replies: %.100q, want %.100q\n%s", at, got[at:],
+						rt.Fatalf("replies differ after %d bytes: got %.100q, want %.100q\n%s", at, got[at:],
 							want.String()[at:], strings.Join(asked, "\n"))
 					}
 				})
@@ -353,7 +353,8 @@ func drive(c *harness.Conn, rng *rand.Rand, input []byte) string {
 	}
 	c.Settle()
 	if c.Session.Queue.Open != 0 || c.Session.Paused || c.Session.Queue.Head != nil {
-		c.T.Fatalf("%d waits, parked %v at the end", c.Session.Queue.Open, c.Session.Paused)
+		c.T.Fatalf("after settling, %d replies are pending and Paused = %v, want 0 and false",
+			c.Session.Queue.Open, c.Session.Paused)
 	}
 	return c.Take()
 }

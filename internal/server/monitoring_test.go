@@ -45,7 +45,7 @@ func TestSlowLog_HasTheWordsOfRequests(t *testing.T) {
 		"CONFIG SET (redacted) (redacted)",
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("the slow log has %q, want %q", got, want)
+		t.Errorf("slow log = %q, want %q", got, want)
 	}
 
 	c.Want("+OK", "CONFIG SET slowlog-max-len 1 slowlog-log-slower-than 0")
@@ -67,7 +67,7 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 	log := h.Server.SlowLog.Commands()
 	i := slices.IndexFunc(log, func(entry metrics.LoggedCommand) bool { return slices.Contains(entry.Args, "k") })
 	if i < 0 || log[i].Seconds >= time.Hour.Seconds() {
-		t.Errorf("the slow log has %+v, want a SET of less than an hour", log)
+		t.Errorf("slow log = %+v, want a SET that took less than an hour", log)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 	c := h.Connect()
 	c.DoAll("PING", "SET secret-key secret-value")
 	if log.Len() > 0 {
-		t.Errorf("quick commands: %s", log.String())
+		t.Errorf("fast commands were logged: %s", log.String())
 	}
 	c.Session.Meter.Batch.Begin()
 	c.Session.Meter.Batch.Began = time.Now().Add(-2 * metrics.SlowAfter)
@@ -181,11 +181,11 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 	c.Session.Meter.EndBatch()
 	if line := log.String(); !strings.Contains(line, `msg="slow command" command=mget`) ||
 		!strings.Contains(line, "client=1") || strings.Contains(line, "secret") {
-		t.Errorf("the log has %s, want a slow mget of client 1 without its arguments", line)
+		t.Errorf("log = %s, want a slow mget from client 1 without its arguments", line)
 	}
 	noteSlow(c, "get", time.Second)
 	if lines := strings.Count(log.String(), "\n"); lines != 1 {
-		t.Errorf("%d lines within a second", lines)
+		t.Errorf("logged %d lines within a second, want 1", lines)
 	}
 }
 
@@ -225,7 +225,7 @@ func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
 			got += strings.Join(entry.Words(), " ") + "\n"
 		}
 		if !strings.Contains(got, want+"\n") || strings.Contains(got, "secret") {
-			t.Errorf("after %q, the slow log has %q, want %q", input, got, want)
+			t.Errorf("after %q, slow log = %q, want %q", input, got, want)
 		}
 	}
 }

@@ -37,21 +37,22 @@ func backupAll(c *harness.Conn, token uint64, partition int, most uint32) map[st
 	for {
 		r, piece := backup(c, 0, b)
 		if r.Status != wire.OK || (most > 0 && len(piece.Data) > int(most)) {
-			t.Fatalf("%v %.100q, %d bytes", r.Status, r.Body, len(piece.Data))
+			t.Fatalf("BACKUP returned %v %.100q with %d bytes, want OK and a piece within the size limit",
+				r.Status, r.Body, len(piece.Data))
 		}
 		all = append(all, piece.Data...)
 		b.Token = piece.Token
 		b.Offset = uint64(len(all))
 		if len(piece.Data) == 0 {
 			if piece.Size != uint64(len(all)) {
-				t.Fatalf("%d bytes of %d", len(all), piece.Size)
+				t.Fatalf("downloaded %d bytes, want %d", len(all), piece.Size)
 			}
 			break
 		}
 	}
 	r, piece := backup(c, wire.BackupEnd, wire.BackupBody{Partition: b.Partition, Token: token})
 	if r.Status != wire.OK || len(piece.Data) != 0 {
-		t.Errorf("end: %v %q", r.Status, r.Body)
+		t.Errorf("BackupEnd returned %v %q, want OK and no data", r.Status, r.Body)
 	}
 	fs := vfs.NewMem()
 	f, err := fs.Create("/copy")
@@ -88,7 +89,8 @@ func TestNativeBackups_HoldWhatWasAcknowledged(t *testing.T) {
 				}
 			}
 			if fmt.Sprint(got) != fmt.Sprint(want) {
-				t.Errorf("most %d: %d entries of %d", most, len(got), len(want))
+				t.Errorf("with a piece size of %d, the backup has %d entries, want exactly the %d "+
+					"that were written", most, len(got), len(want))
 			}
 		}
 	})
@@ -102,19 +104,19 @@ func TestNativeBackups_AreRefusedWithAReason(t *testing.T) {
 		harness.WantReply(t, "no such token", r, wire.NotFound, "")
 		r, _ = backup(c, wire.BackupEnd, wire.BackupBody{Token: 7})
 		if r.Status != wire.OK {
-			t.Errorf("the end of nothing: %v", r.Status)
+			t.Errorf("BackupEnd with an unknown token: status = %v, want OK", r.Status)
 		}
 		harness.WantReply(t, "a short body", c.Call(wire.OpBackup, 0, []byte("x")), wire.InvalidArgument, "")
 		_, piece := backup(c, wire.BackupAll, wire.BackupBody{})
 		if r, piece = backup(c, 0, wire.BackupBody{Token: piece.Token, Offset: 1 << 40}); r.Status != wire.OK ||
 			len(piece.Data) != 0 {
-			t.Fatalf("behind the end: %v", r.Status)
+			t.Fatalf("read past the end of the file: status = %v, want OK and no data", r.Status)
 		}
 		for range 100 {
 			r, _ = backup(c, wire.BackupAll, wire.BackupBody{})
 		}
 		if r.Status != nodeapi.ErrBackupBusy.Status {
-			t.Errorf("too many: %v", r.Status)
+			t.Errorf("too many concurrent backups: status = %v, want %v", r.Status, nodeapi.ErrBackupBusy.Status)
 		}
 	})
 }

@@ -39,10 +39,10 @@ func TestNative_RefusalsTellWhereToGo(t *testing.T) {
 		req.Flags = wire.FlagEpoch
 		req.Epoch = 3
 		if r := c.One(c.TryRequest(req)); r.Status != wire.NotLeader || r.Epoch != 7 {
-			t.Errorf("%s by an old map: %+v", name, r)
+			t.Errorf("%s with an old epoch returned %+v, want NOT_LEADER and epoch 7", name, r)
 		}
 		if r := c.One(c.TryRequest(make(nowhere))); r.Status != wire.Unavailable {
-			t.Errorf("%s without a leader: %+v", name, r)
+			t.Errorf("%s without a leader returned %+v, want UNAVAILABLE", name, r)
 		}
 	}
 	for epoch, told := range map[uint64]uint64{6: 7, 7: 0, 8: 0} {
@@ -50,7 +50,7 @@ func TestNative_RefusalsTellWhereToGo(t *testing.T) {
 		p.Grant(0, nil)
 		c.Poll()
 		if r := c.One(c.Frames()); r.Status != wire.NotFound || r.Epoch != told {
-			t.Errorf("routed by %d: %+v", epoch, r)
+			t.Errorf("GET with epoch %d returned %+v, want NOT_FOUND and epoch %d", epoch, r, told)
 		}
 	}
 }
@@ -100,11 +100,11 @@ func TestNative_RunsRedisCommands(t *testing.T) {
 			harness.WantReply(t, fmt.Sprintf("%q", step.req.Body), c.RoundTrip(step.req), step.status, step.body)
 		}
 		if r := c.RoundTrip(harness.Command(wire.CommandReads, 2, "GET", "n")); r.Version == 0 {
-			t.Error("a read of one key does not tell its version")
+			t.Error("GET returned version 0, want the key's version")
 		}
 		c.RoundTrip(harness.Command(0, 2, "HSET", "h", "f", "v"))
 		if r := c.RoundTrip(harness.Command(wire.CommandReads, 2, "HGET", "h", "f")); r.Version == 0 {
-			t.Error("a read of a hash does not tell its version")
+			t.Error("HGET returned version 0, want the key's version")
 		}
 	})
 }
@@ -124,7 +124,7 @@ func TestNative_CommandsAreHeldToTheUsersRights(t *testing.T) {
 		{wire.Request{Op: wire.OpAdmin, Body: []byte(`{"op":"status"}`)}, wire.PermissionDenied},
 	} {
 		if r := c.RoundTrip(step.req); r.Status != step.want {
-			t.Errorf("%q: %v, want %v", step.req.Body, r.Status, step.want)
+			t.Errorf("request %q: status = %v, want %v", step.req.Body, r.Status, step.want)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func TestNative_AdminRequestsGoToTheNode(t *testing.T) {
 	c := h.ConnectNative()
 	ask := func(body string) wire.Response { return c.Call(wire.OpAdmin, 0, []byte(body)) }
 	if r := ask(`{"op":"status"}`); r.Status != wire.Unsupported {
-		t.Errorf("a lone node: %+v", r)
+		t.Errorf("an admin request on a standalone node returned %+v, want UNSUPPORTED", r)
 	}
 	p.OnAdmin = func(request []byte) ([]byte, error) {
 		var r wire.AdminRequest
@@ -149,9 +149,9 @@ func TestNative_AdminRequestsGoToTheNode(t *testing.T) {
 	}
 	p.OnAdmin = func([]byte) ([]byte, error) { return make([]byte, h.Server.Limits.MaxFrame), nil }
 	if r := ask(`{"op":"pause"}`); r.Status != wire.TooLarge {
-		t.Errorf("a reply larger than a frame: %+v", r.Status)
+		t.Errorf("reply larger than a frame: status = %+v, want TooLarge", r.Status)
 	}
 	if r := ask(string(make([]byte, wire.MaxAdminRequest+1))); r.Status != wire.TooLarge {
-		t.Errorf("a request larger than the limit: %+v", r.Status)
+		t.Errorf("request larger than MaxAdminRequest: status = %+v, want TooLarge", r.Status)
 	}
 }

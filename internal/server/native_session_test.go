@@ -24,12 +24,12 @@ func TestNative_AnswersServerOperations(t *testing.T) {
 		var facts struct{ Node struct{ Keys int } }
 		if r := c.Call(wire.OpStats, 0, nil); r.Status != wire.OK || json.Unmarshal(r.Body, &facts) != nil ||
 			facts.Node.Keys != 1 {
-			t.Errorf("STATS: %v %s", r.Status, r.Body)
+			t.Errorf("STATS returned %v %s, want OK and 1 key", r.Status, r.Body)
 		}
 		var topology wire.Topology
 		if err := topology.Decode(c.Call(wire.OpTopology, 0, nil).Body); err != nil || len(topology.Nodes) != 1 ||
 			len(topology.Partitions) != 8 || topology.Nodes[0].Address != c.Session.LocalAddr.String() {
-			t.Errorf("TOPOLOGY: %+v, %v", topology, err)
+			t.Errorf("TOPOLOGY returned %+v, %v, want this node with 8 partitions", topology, err)
 		}
 		want := wire.OK
 		if !c.Harness.Server.Local.Persistent() {
@@ -42,7 +42,7 @@ func TestNative_AnswersServerOperations(t *testing.T) {
 		}
 		harness.WantReply(t, "an unknown operation", c.Call(200, 0, nil), wire.Unsupported, "")
 		harness.WantReply(t, "an unknown flag", c.Call(wire.OpGet, 0x80, []byte("k")), wire.Unsupported, "")
-		harness.WantReply(t, "after all that", c.Call(wire.OpGet, 0, []byte("k")), wire.OK, "v")
+		harness.WantReply(t, "GET after the invalid requests", c.Call(wire.OpGet, 0, []byte("k")), wire.OK, "v")
 	})
 }
 
@@ -53,22 +53,22 @@ func TestNative_HeadersAreHonoured(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := harness.New(t, o).ConnectNative()
 			put := wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, "k", "v", 0, 0), Flags: wire.FlagDeadline}
-			harness.WantReply(t, "no time left", c.RoundTrip(put), wire.Timeout, "")
-			harness.WantReply(t, "nothing was done", c.Call(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
+			harness.WantReply(t, "PUT with an expired deadline", c.RoundTrip(put), wire.Timeout, "")
+			harness.WantReply(t, "GET after the expired PUT", c.Call(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
 			put.DeadlineMs = 1000
 			put.Flags = wire.FlagDeadline | wire.FlagReceipt | wire.FlagTiming
 			r := c.RoundTrip(put)
 			if r.Flags&wire.ReplyReceipt == 0 || r.Term != 1 || r.Durability != durability[name] ||
 				r.Flags&wire.ReplyTiming == 0 {
-				t.Errorf("receipt and timing of a write: %+v", r)
+				t.Errorf("PUT returned %+v, want timing and a receipt with term 1 and the policy's durability", r)
 			}
 			if (name == "always" && r.SyncNs == 0) || (name == "in-memory" && r.ApplyNs == 0) {
-				t.Errorf("timing: %+v", r)
+				t.Errorf("PUT returned %+v, want a non-zero sync or apply time", r)
 			}
 			get := wire.Request{Op: wire.OpGet, Body: []byte("k"), Flags: wire.FlagReceipt}
 			if r := c.RoundTrip(get); r.Flags&wire.ReplyReceipt == 0 || r.Consistency != wire.Linearizable ||
 				r.Flags&wire.ReplyTiming != 0 {
-				t.Errorf("receipt of a read: %+v", r)
+				t.Errorf("GET returned %+v, want a linearizable receipt and no timing", r)
 			}
 		})
 	}
@@ -122,22 +122,24 @@ func TestNative_OperationsAreHeldToTheUsersRights(t *testing.T) {
 			harness.WantReply(t, "viewer: WRITEBATCH", viewer.Call(wire.OpWriteBatch, 0, harness.WriteBatchBody()),
 				wire.PermissionDenied, "")
 			if seen := shop.ScanAll(0, "", 10); len(seen) != 1 || seen["shop:1"] != 1 {
-				t.Errorf("shop scans %v", seen)
+				t.Errorf("shop's SCAN returned %v, want only shop:1", seen)
 			}
 			gets := wire.AppendSized(wire.AppendSized(wire.BeginBatch(nil), "other"), "shop:1")
 			wire.FinishBatch(gets, 0, 2)
 			got := harness.ItemResults(t, shop.Call(wire.OpGetBatch, 0, gets))
 			if got[0].Status != wire.PermissionDenied || string(got[1].Body) != "mine" {
-				t.Errorf("shop: GETBATCH: %+v", got)
+				t.Errorf(`shop's GETBATCH returned %+v, want PermissionDenied and "mine"`, got)
 			}
 			got = harness.ItemResults(t, shop.Call(wire.OpWriteBatch, 0, harness.WriteBatchBody(
 				harness.WriteItem{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, "other", "stolen", 0, 0)},
 				harness.WriteItem{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, "shop:1", "changed", 0, 0)})))
 			if got[0].Status != wire.PermissionDenied || got[1].Status != wire.OK {
-				t.Errorf("shop: WRITEBATCH: %+v", got)
+				t.Errorf("shop's WRITEBATCH returned %+v, want PermissionDenied and OK", got)
 			}
-			harness.WantReply(t, "what was forbidden", root.Call(wire.OpGet, 0, []byte("other")), wire.OK, "theirs")
-			harness.WantReply(t, "what was allowed", viewer.Call(wire.OpGet, 0, []byte("shop:1")), wire.OK, "changed")
+			harness.WantReply(t, "GET after the denied write",
+				root.Call(wire.OpGet, 0, []byte("other")), wire.OK, "theirs")
+			harness.WantReply(t, "GET after the permitted write",
+				viewer.Call(wire.OpGet, 0, []byte("shop:1")), wire.OK, "changed")
 		})
 	}
 }
@@ -153,7 +155,8 @@ func TestNative_InFlightIsLimited(t *testing.T) {
 	}
 	c.Session.Input(input)
 	if c.Session.Queue.Open != limit || !c.Session.Paused {
-		t.Errorf("%d requests in flight, parked %v", c.Session.Queue.Open, c.Session.Paused)
+		t.Errorf("%d requests are in flight and Paused = %v, want %d and true",
+			c.Session.Queue.Open, c.Session.Paused, limit)
 	}
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 1)))
 	out := c.Exchange("")
@@ -168,9 +171,9 @@ func TestNative_InFlightIsLimited(t *testing.T) {
 		out = out[n:]
 	}
 	if len(seen) != sent {
-		t.Errorf("%d of %d requests were answered", len(seen), sent)
+		t.Errorf("got replies to %d requests, want %d", len(seen), sent)
 	}
-	harness.WantReply(t, "the sum", c.Call(wire.OpGet, 0, []byte("n")), wire.OK, "100")
+	harness.WantReply(t, "GET of the counter", c.Call(wire.OpGet, 0, []byte("n")), wire.OK, "100")
 }
 
 // Changes to the users file apply to connections that are already open, in both protocols.
@@ -190,7 +193,7 @@ func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 		p.Want(nil, "GET other")
 		p.Want("-NOPERM User shop has no permissions to run the 'set' command", "SET shop:1 w")
 	})
-	harness.WantReply(t, "over native", native.Put("shop:1", "w"), wire.PermissionDenied, "")
+	harness.WantReply(t, "native PUT after the reload", native.Put("shop:1", "w"), wire.PermissionDenied, "")
 	rewriteUsers(h, "somebody", authtest.Admin)
 	// The user no longer exists, so the connection must log in again. AUTH has to work even as the
 	// first command after the reload.
@@ -198,5 +201,6 @@ func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 		p.Want("+OK", "AUTH somebody somebody")
 		p.Want("+OK", "SET other w")
 	})
-	harness.WantReply(t, "over native", native.Call(wire.OpGet, 0, []byte("k")), wire.Unauthenticated, "")
+	harness.WantReply(t, "native GET by a deleted user",
+		native.Call(wire.OpGet, 0, []byte("k")), wire.Unauthenticated, "")
 }

@@ -26,7 +26,7 @@ func TestNumbers_ThatTheServerMakesUpAreExactInJavaScript(t *testing.T) {
 		"DBSIZE", "LASTSAVE", "TIME", "COMMAND", "TTL k"} {
 		for _, digits := range anyInteger.FindAllString(c.DoAll(request), -1) {
 			if n, err := strconv.ParseUint(digits, 10, 64); len(digits) < 20 && (err != nil || n > mostExact) {
-				t.Errorf("%s: %s is above 2^53-1", request, digits)
+				t.Errorf("%s returned the number %s, want at most 2^53-1", request, digits)
 			}
 		}
 	}

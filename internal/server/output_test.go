@@ -32,10 +32,10 @@ func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
 		got := make([]byte, len(want))
 		for i := range gets {
 			if _, err := io.ReadFull(conn, got); err != nil || !bytes.Equal(got, want) {
-				t.Fatalf("reply %d: %.40q, %v", i, got, err)
+				t.Fatalf("reply %d = %.40q, %v, want the stored value", i, got, err)
 			}
 		}
-		suite.Eventually(t, "nothing is held", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
 	})
 }
 
@@ -58,10 +58,10 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				listen(h, driver)
 				conn := dial(h)
 				write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 400)+"\r\n", gets))
-				suite.Eventually(t, "the refusal",
+				suite.Eventually(t, "the connection is closed for exceeding the limit",
 					func() bool { return h.Server.Counters.Closed[test.reason].Load() > 0 })
 				if held := h.Server.Stats().OutputBytes; held < 3<<20 || held > 12<<20 {
-					t.Errorf("%d bytes count as held, want 3 to 12 MiB", held)
+					t.Errorf("OutputBytes = %d, want 3 to 12 MiB", held)
 				}
 				out, err := io.ReadAll(conn)
 				reply := len(resptest.Bulk(make([]byte, size)))
@@ -69,10 +69,11 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				last := string(out[whole*reply:])
 				if err != nil || whole == 0 || whole >= gets || !strings.HasPrefix(last, "-ERR ") ||
 					!strings.Contains(last, name+" ") || !strings.HasSuffix(last, "\r\n") {
-					t.Errorf("%d replies, then %q, %v", whole, last, err)
+					t.Errorf("read %d replies followed by %q, %v; want some of the replies followed by an "+
+						"error that names the limit", whole, last, err)
 				}
 				if n := h.Server.Counters.Closed[test.reason].Load(); n != 1 {
-					t.Errorf("%d connections are counted as closed for %s", n, test.reason)
+					t.Errorf("%d connections were closed with reason %s, want 1", n, test.reason)
 				}
 			})
 		})
@@ -91,7 +92,7 @@ func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 		listen(h, "loops")
 		conn := tls.Client(dial(h), &tls.Config{InsecureSkipVerify: true})
 		write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 800)+"\r\n", gets)) // more than PauseInput
-		suite.Eventually(t, "the limit", func() bool {
+		suite.Eventually(t, "the connection is closed for exceeding the limit", func() bool {
 			if reason == metrics.ClosedWriteTimeout && h.Server.Stats().OutputBytes > 0 {
 				h.Clock.Advance(100 * time.Millisecond)
 				h.Server.ReapAll(h.Server.NowMs())
@@ -101,9 +102,10 @@ func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 		out, err := io.ReadAll(conn)
 		if len(out) >= size*gets ||
 			(reason == metrics.ClosedOutputLimit && (err != nil || !bytes.Contains(out, []byte("-ERR ")))) {
-			t.Errorf("%v: %d bytes, %v", reason, len(out), err)
+			t.Errorf("%v: read %d bytes, %v; want partial output, followed by an error for output-limit",
+				reason, len(out), err)
 		}
 		conn.Close()
-		suite.Eventually(t, "nothing is held", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
 	}
 }

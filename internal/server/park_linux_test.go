@@ -49,7 +49,7 @@ func TestEventLoop_OfAClusterKeepsNoProcessorWhileIdle(t *testing.T) {
 	}
 	stop(h, harness.Timeout)
 	if after := epollDescriptors(t); after > before {
-		t.Errorf("%d epoll descriptors before, %d after", before, after)
+		t.Errorf("epoll descriptors leaked: %d before Start, %d after Stop", before, after)
 	}
 }
 

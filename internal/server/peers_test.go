@@ -43,7 +43,7 @@ func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 				clients.Go(func() {
 					for counting.Err() == nil || counters[i].value == 0 {
 						if err := counters[i].increment(t.Context()); err != nil {
-							t.Errorf("%s: %v", counters[i].key, err)
+							t.Errorf("incrementing %s: %v", counters[i].key, err)
 							return
 						}
 					}
@@ -130,7 +130,7 @@ func (c *clusterCounter) checkReadBehindWrite() error {
 	}
 	bothExecuted := resptest.Match(set, "+OK") && resptest.Match(get, resptest.Any)
 	if bothExecuted && !resptest.Match(get, value) {
-		return fmt.Errorf("GET behind SET returned %q, want %s", get, value)
+		return fmt.Errorf("GET after SET returned %q, want %s", get, value)
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func checkReadLevels(t *testing.T, h *harness.Harness, key, want string) {
 		}
 		harness.WantReply(t, fmt.Sprint("a read at level ", read.level), r, wire.OK, want)
 		if r.Consistency > read.level || r.Term == 0 || r.Index < applied.Index {
-			t.Errorf("got the receipt %+v, want at least level %v and index %d, and a term", r, read.level,
+			t.Errorf("receipt = %+v, want at least level %v and index %d, and a non-zero term", r, read.level,
 				applied.Index)
 		}
 	}

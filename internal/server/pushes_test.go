@@ -41,7 +41,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				absent.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 				absent.SendAll("HELLO 3", test.listen)
 				var ses *session.Session
-				suite.Eventually(t, "the client listens", func() bool {
+				suite.Eventually(t, "the client is listening", func() bool {
 					for _, ses = range h.Server.Sessions.Open() {
 						if c := redis.Describe(ses); c.Listening || c.Monitor || c.Tracking {
 							return c.Blocked || !strings.Contains(test.listen, "BLPOP")
@@ -68,11 +68,12 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				used := h.Server.Buffers.Used()
 				if (!cut && (!shrinks || used > session.MaxUnreadMessages+1<<20)) ||
 					sent < session.MaxUnreadMessages*9/10 {
-					t.Fatalf("after %d MiB: disconnected %v, %d bytes in buffers", sent>>20, cut, used)
+					t.Fatalf("after sending %d MiB: disconnected = %v with %d bytes in buffers, want the "+
+						"limit enforced at about 32 MiB", sent>>20, cut, used)
 				}
 				absent.Close()
 				h.Server.Disconnect(ses, metrics.ClosedKilled, "the test is over")
-				suite.Eventually(t, "the memory is returned", func() bool { return h.Server.Buffers.Used() < 1<<20 })
+				suite.Eventually(t, "the memory is released", func() bool { return h.Server.Buffers.Used() < 1<<20 })
 			})
 		}
 	})
@@ -118,7 +119,7 @@ func TestBroadcast_IsStoredOnceForAllSubscribers(t *testing.T) {
 				}
 				for i, c := range subscribers {
 					if used := h.Server.Buffers.Used() - before; used > limit/2 {
-						t.Fatalf("the messages take %d bytes, want at most %d", used, limit/2)
+						t.Fatalf("the messages use %d bytes, want at most %d", used, limit/2)
 					}
 					c.Send("PUNSUBSCRIBE") // the reply must come after all messages
 					for n := range test.messages {
@@ -128,7 +129,8 @@ func TestBroadcast_IsStoredOnceForAllSubscribers(t *testing.T) {
 					}
 					c.WantNext([]any{"punsubscribe", pattern(i), 0})
 				}
-				suite.Eventually(t, "the memory is returned", func() bool { return h.Server.Buffers.Used() <= before })
+				suite.Eventually(t, "the memory is released",
+					func() bool { return h.Server.Buffers.Used() <= before })
 			})
 		})
 	}
@@ -154,7 +156,7 @@ func TestSubscriber_ThatExhaustsSmallBuffersIsClosedWithoutAGap(t *testing.T) {
 			}
 			resptest.Check(t, got, []any{"message", "news", message(n)})
 		}
-		t.Error("the subscriber that does not read was never closed")
+		t.Error("the stalled subscriber received every message, want it to be disconnected")
 	})
 }
 
@@ -187,17 +189,19 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 		}
 		used := h.Server.Buffers.Used()
 		if accepted == 0 || accepted*len(long) > limit/4*3 || used < int64(accepted*len(long)) {
-			t.Errorf("%s: %d accepted, %d bytes charged", name, accepted, used)
+			t.Errorf("%s: %d subscriptions accepted and %d bytes charged, want some accepted, all charged "+
+				"and at most 3/4 of the limit", name, accepted, used)
 		}
 		h.Connect().Want([]any{"subscribe", "news", 1}, "SUBSCRIBE news")
 		if c.Do("RESET"); h.Server.Buffers.Used() >= int64(len(long)) {
-			t.Errorf("%s: %d bytes stay charged", name, h.Server.Buffers.Used())
+			t.Errorf("%s: %d bytes are still charged after RESET", name, h.Server.Buffers.Used())
 		}
 	}
 	c := harness.New(t, harness.Options{}).Connect()
 	got := c.Do("PSUBSCRIBE", strings.Repeat("[a]", 1<<20/3))
 	if !strings.HasPrefix(got, "-ERR too many subscriptions") {
-		t.Errorf("a pattern of 1 MiB that compiles to more than 13 MiB: %.80q", got)
+		t.Errorf("PSUBSCRIBE with a 1 MiB pattern that compiles to over 13 MiB = %.80q, want a too many "+
+			"subscriptions error", got)
 	}
 }
 
@@ -215,17 +219,18 @@ func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 	kept := keys - told
 	if kept == 0 || kept*keyBytes > limit/8*3 ||
 		h.Server.Buffers.Used() < int64(kept*keyBytes) {
-		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.Server.Buffers.Used())
+		t.Errorf("%d keys tracked, %d invalidated and %d bytes charged; want some tracked, all charged and "+
+			"at most 3/8 of the limit", kept, told, h.Server.Buffers.Used())
 	}
 	for i := range keys {
 		reply := c.Exchange(resptest.Command("SET", fmt.Sprint(i, strings.Repeat("x", keyBytes)), "x"))
 		told += strings.Count(reply+c.Pushed(), "invalidate")
 	}
 	if told != keys {
-		t.Errorf("%d of %d keys were invalidated", told, keys)
+		t.Errorf("%d keys were invalidated, want %d", told, keys)
 	}
 	c.Exchange(resptest.Command("GET", strings.Repeat("x", keyBytes)))
 	if c.Do("CLIENT TRACKING OFF"); h.Server.Buffers.Used() >= keyBytes {
-		t.Errorf("%d bytes stay charged", h.Server.Buffers.Used())
+		t.Errorf("%d bytes are still charged after CLIENT TRACKING OFF", h.Server.Buffers.Used())
 	}
 }

@@ -86,10 +86,11 @@ func TestPushes_ObeyTheRightsAtTheMomentOfDelivery(t *testing.T) {
 					}
 					got := c.Pushed()
 					if strings.Contains(got, "secret") != (change == "unchanged") {
-						t.Errorf("the client gets %q", got)
+						t.Errorf("the client received %q, want it to contain the name only if the "+
+							"permissions are unchanged", got)
 					}
 					if name == "tracking" && !strings.Contains(got, "invalidate") {
-						t.Errorf("the client keeps an old value: %q", got)
+						t.Errorf("the client received %q, want an invalidation", got)
 					}
 				})
 			}
@@ -110,7 +111,8 @@ func TestTracking_RedirectsOnlyToTheSameUser(t *testing.T) {
 	} {
 		got := connectAs(h, test.user).Do(fmt.Sprintf("CLIENT TRACKING ON BCAST REDIRECT %d", test.target.Session.ID))
 		if !strings.HasPrefix(got, test.want) {
-			t.Errorf("%s to connection %d: %q", test.user, test.target.Session.ID, got)
+			t.Errorf("REDIRECT by %s to connection %d = %q, want %s",
+				test.user, test.target.Session.ID, got, test.want)
 		}
 	}
 }
@@ -126,10 +128,10 @@ func TestWaitingCommands_ObeyTheRightsWhenTheyRun(t *testing.T) {
 		setUsers(h, users...)
 		root.Do("RPUSH shop:q job")
 		if got := blocked.Pushed(); !strings.HasPrefix(got, "-NO") {
-			t.Errorf("%s, BLPOP: %q", change, got)
+			t.Errorf("user %s: BLPOP = %q, want NOPERM or NOAUTH", change, got)
 		}
 		if got := multi.Do("EXEC"); !strings.HasPrefix(got, "-EXECABORT") {
-			t.Errorf("%s, EXEC: %q", change, got)
+			t.Errorf("user %s: EXEC = %q, want EXECABORT", change, got)
 		}
 		root.Pipelined(func(p *resptest.Pipeline) {
 			p.Want(1, "LLEN shop:q")
@@ -145,7 +147,7 @@ func TestWatch_ShowsNoChangeToAUserWhoHasLostTheKey(t *testing.T) {
 	c.Call(wire.OpWatch, wire.WatchBegin, body.Append(nil))
 	body.From.Index = 2 // just after the entry that started the watch
 	c.TryRaw(string((&wire.Request{ID: 9, Op: wire.OpWatch, Body: body.Append(nil)}).Append(nil)))
-	suite.Eventually(t, "the watch waits", func() bool {
+	suite.Eventually(t, "the watch is waiting", func() bool {
 		waiting, _, _ := h.Engine.FeedStats()
 		return waiting == 1
 	})
@@ -176,7 +178,7 @@ func TestLogin_GetsTheRightsOfAChangeDuringThePasswordCheck(t *testing.T) {
 	setUsers(h, [2]string{"shop", authtest.Reader("")})
 	c.Session.Complete(checked)
 	if got := c.Do("SET shop:k 1") + c.Receive(); !resptest.Match(got, "+OK", "-NOPERM...") {
-		t.Errorf("the output after SET is %q, want OK and NOPERM", got)
+		t.Errorf("replies to AUTH and SET = %q, want OK and NOPERM", got)
 	}
 }
 
@@ -195,7 +197,7 @@ func TestFunctionStats_ShowsArgumentsOnlyToAdministrators(t *testing.T) {
 	busy := connectAs(h, "root")
 	root.Do(`FUNCTION LOAD "#!lua name=l\nredis.register_function('spin', function() while true do end end)"`)
 	busy.Try("FCALL spin 1 secret")
-	suite.Eventually(t, "the function runs",
+	suite.Eventually(t, "the function is running",
 		func() bool { return strings.Contains(root.Do("FUNCTION STATS"), "secret") })
 	got := connectAs(h, "shop").Do("FUNCTION STATS")
 	if !strings.Contains(got, "spin") || strings.Contains(got, "secret") {

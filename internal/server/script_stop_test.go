@@ -22,9 +22,9 @@ const tooSlow = "the script or transaction was ended without a write, because it
 func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 	t.Parallel()
 	for name, requests := range map[string]string{
-		"alone":              endless,
-		"in a transaction":   "MULTI\r\n" + endless + "EXEC\r\n",
-		"behind other waits": "SCRIPT LOAD return\r\n" + strings.Repeat(endless, 300),
+		"alone":                        endless,
+		"in a transaction":             "MULTI\r\n" + endless + "EXEC\r\n",
+		"behind other pending replies": "SCRIPT LOAD return\r\n" + strings.Repeat(endless, 300),
 	} {
 		t.Run(name, func(t *testing.T) {
 			onDrivers(t, func(t *testing.T, driver string) {
@@ -35,7 +35,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 				write(t, conn, requests)
 				suite.Eventually(t, "a running script", func() bool { return h.Engine.Running.Len() > 0 })
 				conn.CloseWrite()
-				suite.Eventually(t, "the end",
+				suite.Eventually(t, "the session and its script to finish",
 					func() bool { return len(h.Server.Sessions.Open()) == 0 && h.Engine.Running.Len() == 0 })
 			})
 		})
@@ -50,7 +50,7 @@ func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
 	large := resptest.Command("SET", "k", strings.Repeat("x", session.PauseInput+1))
 	got := h.Connect().Exchange(endless + resptest.Command("EXISTS", "k") + large)
 	if !strings.Contains(got, tooSlow) || !strings.HasSuffix(got, "+OK\r\n") {
-		t.Errorf("got %q", got)
+		t.Errorf("output = %q, want the script to be aborted and the final SET to succeed", got)
 	}
 }
 
@@ -60,5 +60,5 @@ func TestScript_EndsWhenItsNativeConnectionIsClosed(t *testing.T) {
 	c.TryRequest(harness.Command(0, 2, "eval", "while true do end", "0"))
 	suite.Eventually(t, "a running script", func() bool { return h.Engine.Running.Len() > 0 })
 	h.Server.Remove(c.Session)
-	suite.Eventually(t, "its end", func() bool { return h.Engine.Running.Len() == 0 })
+	suite.Eventually(t, "the script to be aborted", func() bool { return h.Engine.Running.Len() == 0 })
 }

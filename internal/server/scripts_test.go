@@ -36,7 +36,7 @@ func BenchmarkScript(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if got := c.Exchange(eval); got[0] != ':' {
-			b.Fatal(got)
+			b.Fatalf("EVAL = %q, want an integer", got)
 		}
 	}
 }

@@ -23,6 +23,6 @@ func TestSentinel_AnswersForASingleNode(t *testing.T) {
 	c.Want("-ERR unknown subcommand 'nothing'. Try SENTINEL HELP.", "SENTINEL nothing")
 	if got := c.DoAll(`CONFIG SET sentinel-names ""`, "SENTINEL MASTERS"); !strings.HasPrefix(got,
 		"+OK\r\n-ERR unknown command") {
-		t.Errorf("without names: %q", got)
+		t.Errorf("SENTINEL MASTERS with empty sentinel-names = %q, want an unknown command error", got)
 	}
 }

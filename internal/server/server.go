@@ -164,7 +164,7 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		err = errors.Join(s.stopPorts(ctx), s.nodes.Stop(ctx))
 		handover.Wait()
 		if n := s.InFlight.Load(); n > 0 && err != nil {
-			s.Logger.Warn("some requests were not complete at the end of shutdown-timeout", "requests", n)
+			s.Logger.Warn("some requests were still running when shutdown-timeout expired", "requests", n)
 		}
 		s.Bus.Leave(ctx)
 		s.Cancel()
@@ -250,7 +250,7 @@ func (h engineHost) Publish(ctx context.Context, token uint64, messages []reques
 		} else if !h.HasProxy() {
 			h.PublishHere(m.Message, position)
 		} else if _, err := h.PublishAndWait(ctx, m.From, m.Message); err != nil {
-			h.Logger.Warn("a message of a script did not reach all nodes", "error", err)
+			h.Logger.Warn("a message published by a script did not reach all nodes", "error", err)
 		}
 	}
 	if token != 0 {

@@ -55,7 +55,7 @@ func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 				c := h.Connect()
 				c.Do("FLUSHALL")
 				if got := c.Exchange(script[:i]) + c.Exchange(script[i:]); got != want {
-					t.Fatalf("split at %d: got %q, want %q", i, got, want)
+					t.Fatalf("input split at byte %d: output = %q, want %q", i, got, want)
 				}
 			}
 			seed := suite.Seed(t)
@@ -64,7 +64,7 @@ func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 				c := h.Connect()
 				c.Do("FLUSHALL")
 				if got := sendSplit(c, rng, script); got != want {
-					t.Fatalf("seed %d: got %q, want %q", seed, got, want)
+					t.Fatalf("input split randomly with seed %d: output = %q, want %q", seed, got, want)
 				}
 			}
 		})
@@ -78,10 +78,10 @@ func TestPipeline_OfVeryManyCommandsInOneWriteIsAnswered(t *testing.T) {
 			c := harness.New(t, o).Connect()
 			out := c.Exchange(strings.Repeat("INCR n\r\n", n/2) + strings.Repeat("PING\r\n", n/2))
 			if got := strings.Count(out, "\r\n"); got != n {
-				t.Fatalf("%d replies, want %d", got, n)
+				t.Fatalf("got %d replies, want %d", got, n)
 			}
 			if got, want := c.Do("INCRBY n 0"), fmt.Sprintf(":%d\r\n", n/2); got != want {
-				t.Fatalf("counter is %q", got)
+				t.Fatalf("counter = %q, want %q", got, want)
 			}
 		})
 	}
@@ -128,7 +128,7 @@ func allocatesNothing(t *testing.T, c *harness.Conn, requests ...[]byte) {
 		// Invariant checks may allocate, and the race detector makes sync.Pool drop items at
 		// random.
 		if allocs != 0 && !invariants.Enabled && !raceDetector {
-			t.Errorf("%q: %v allocations per command, want none", request, allocs)
+			t.Errorf("%q: %v allocations per command, want 0", request, allocs)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func TestCallStats_EveryCallIsCountedOnce(t *testing.T) {
 			}
 			want := map[string][2]uint64{"set": {2, 0}, "get": {2, 0}, "incr": {3, 1}, "keys": {1, 0}, "mset": {1, 0}}
 			if fmt.Sprint(got) != fmt.Sprint(want) {
-				t.Errorf("calls and errors: %v, want %v", got, want)
+				t.Errorf("calls and errors per command = %v, want %v", got, want)
 			}
 		})
 	}
@@ -254,6 +254,6 @@ func TestReset_ForgetsTheNameAndNotTheLibrary(t *testing.T) {
 	c.Try("CLIENT SETNAME me", "CLIENT SETINFO lib-name x", "CLIENT SETINFO lib-ver 2", "HELLO 3")
 	if got := c.Try("RESET", "CLIENT INFO"); !strings.Contains(got, " name= ") ||
 		!strings.Contains(got, " resp=2 lib-name=x lib-ver=2 ") {
-		t.Errorf("after RESET: %q", got)
+		t.Errorf("CLIENT INFO after RESET = %q, want no name, RESP2, and the library name and version", got)
 	}
 }

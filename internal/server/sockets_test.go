@@ -42,7 +42,7 @@ func stop(h *harness.Harness, within time.Duration) time.Duration {
 	defer cancel()
 	began := time.Now()
 	if err := h.Server.Stop(ctx); err != nil {
-		h.T.Errorf("stop: %v", err)
+		h.T.Errorf("Stop: %v", err)
 	}
 	return time.Since(began)
 }
@@ -105,7 +105,8 @@ func TestSockets_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 				}
 				want.WriteString("$4\r\n3000\r\n")
 				if got := string(out); got != want.String() {
-					t.Errorf("%d bytes, want %d; the last are %q", len(got), want.Len(), got[max(0, len(got)-60):])
+					t.Errorf("read %d bytes, want %d; the output ends with %q",
+						len(got), want.Len(), got[max(0, len(got)-60):])
 				}
 			})
 		}
@@ -125,7 +126,7 @@ func TestSockets_RepliesBeforeAProtocolErrorArrive(t *testing.T) {
 				out, err := io.ReadAll(conn)
 				if want := "+OK\r\n+OK\r\n-ERR Protocol error: expected '$', got 'n'\r\n"; err != nil ||
 					string(out) != want {
-					t.Errorf("%q, %v; want %q", out, err, want)
+					t.Errorf("read %q, %v; want %q and EOF", out, err, want)
 				}
 			})
 		}
@@ -148,7 +149,7 @@ func TestSockets_SlowReaderGetsAllBytesInOrderAndIsSlowedDown(t *testing.T) {
 		// If the scheduler delays the reader for 5 ms, the server treats it as stalled and buffers
 		// more output for it (see package netloop). Retry until one run shows little buffered
 		// output. Without backpressure, every run would buffer more.
-		suite.Eventually(t, "a reader that is slowed down", func() bool {
+		suite.Eventually(t, "a run in which backpressure limits the output", func() bool {
 			conn := dial(h)
 			defer conn.Close()
 			conn.SetReadBuffer(64 << 10)
@@ -163,10 +164,10 @@ func TestSockets_SlowReaderGetsAllBytesInOrderAndIsSlowedDown(t *testing.T) {
 					t.Fatal(err)
 				}
 				if string(got) != want.String() {
-					t.Fatalf("round %d: wrong bytes", round)
+					t.Fatalf("round %d: the replies do not match the stored values", round)
 				}
 			}
-			suite.Eventually(t, "nothing is held", func() bool { return h.Server.Stats().OutputBytes == 0 })
+			suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
 			return held <= 4<<20
 		})
 	})
@@ -194,10 +195,11 @@ func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 				conn.Close()
 			}
 		}
-		suite.Eventually(t, "all are forgotten", func() bool { return len(h.Server.Sessions.Open()) == 0 })
+		suite.Eventually(t, "all sessions are removed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
 		st := h.Server.Stats()
 		if st.Accepted != 1000 || st.Closed["peer"] != 1000 || st.Connections["resp"]+st.Connections["unknown"] != 0 {
-			t.Errorf("accepted %d, closed by the peer %d, open %v", st.Accepted, st.Closed["peer"], st.Connections)
+			t.Errorf("accepted = %d, closed by peer = %d, open = %v; want 1000, 1000 and none",
+				st.Accepted, st.Closed["peer"], st.Connections)
 		}
 	})
 }
@@ -209,17 +211,17 @@ func TestSockets_ConnectionsPastTheLimitAreToldSoAndPlacesAreGivenBack(t *testin
 	for range 3 {
 		open = append(open, dial(h))
 	}
-	suite.Eventually(t, "three are open", func() bool { return len(h.Server.Sessions.Open()) == 3 })
+	suite.Eventually(t, "three connections are open", func() bool { return len(h.Server.Sessions.Open()) == 3 })
 	out, err := io.ReadAll(dial(h))
 	if string(out) != "-ERR max number of clients reached\r\n" || err != nil {
-		t.Errorf("the fourth: %q, %v", out, err)
+		t.Errorf("the fourth connection read %q, %v, want the max clients error and EOF", out, err)
 	}
 	open[0].Close()
-	suite.Eventually(t, "one has gone", func() bool { return len(h.Server.Sessions.Open()) == 2 })
+	suite.Eventually(t, "one connection is closed", func() bool { return len(h.Server.Sessions.Open()) == 2 })
 	conn := dial(h)
 	write(t, conn, "PING\r\nQUIT\r\n")
 	if out, err := io.ReadAll(conn); string(out) != "+PONG\r\n+OK\r\n" || err != nil {
-		t.Errorf("in the place that became free: %q, %v", out, err)
+		t.Errorf("a new connection read %q, %v after another was closed, want PONG, OK and EOF", out, err)
 	}
 }
 
@@ -235,16 +237,16 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 		replies := bufio.NewReader(binary)
 		readServerHello(t, replies)
 		if r := readReply(t, replies); r.ID != 1 || r.Status != wire.OK {
-			t.Fatalf("PUT: %+v", r)
+			t.Fatalf("PUT returned %+v, want ID 1 and OK", r)
 		}
 		text.Want("from native", "GET k")
 		text.Want("+OK", "SET k from-resp")
 		write(t, binary, string(harness.Frame(2, wire.OpGet, 0, []byte("k"))))
 		if r := readReply(t, replies); r.ID != 2 || string(r.Body) != "from-resp" {
-			t.Errorf("GET: %+v", r)
+			t.Errorf("GET returned %+v, want ID 2 and the value from-resp", r)
 		}
 		if st := h.Server.Stats(); st.Connections["resp"] != 1 || st.Connections["native"] != 1 {
-			t.Errorf("open connections: %v", st.Connections)
+			t.Errorf("open connections = %v, want one for each protocol", st.Connections)
 		}
 	})
 }
@@ -254,7 +256,7 @@ func readServerHello(t *testing.T, in *bufio.Reader) (reply wire.ServerHello) {
 	for n := wire.HelloPreamble; ; n++ {
 		buf, err := in.Peek(n)
 		if err != nil {
-			t.Fatalf("no hello: %v", err)
+			t.Fatalf("reading the server hello: %v", err)
 		}
 		if _, took, err := wire.ParseHello(buf); err != nil || took > 0 {
 			reply = harness.ParseServerHello(t, string(buf))
@@ -269,7 +271,7 @@ func readReply(t *testing.T, in *bufio.Reader) (reply wire.Response) {
 	t.Helper()
 	head, err := in.Peek(4)
 	if err != nil {
-		t.Fatalf("no reply: %v", err)
+		t.Fatalf("reading a reply: %v", err)
 	}
 	frame := make([]byte, wire.FrameSize(head))
 	if _, err := io.ReadFull(in, frame); err != nil {
@@ -293,10 +295,10 @@ func TestSockets_RequestsMayFollowAHelloWithAPassword(t *testing.T) {
 		write(t, conn, string(hello.Append(nil))+string(harness.Frame(7, wire.OpPing, 0, []byte("behind"))))
 		in := bufio.NewReader(conn)
 		if reply := readServerHello(t, in); reply.Status != wire.OK {
-			t.Fatalf("hello: %+v", reply)
+			t.Fatalf("server hello = %+v, want OK", reply)
 		}
 		if r := readReply(t, in); r.ID != 7 || string(r.Body) != "behind" {
-			t.Errorf("PING: %+v", r)
+			t.Errorf("PING returned %+v, want ID 7 and the echoed body", r)
 		}
 	})
 }
@@ -323,6 +325,6 @@ func pipeline(h *harness.Harness, add func(p *resptest.Pipeline)) {
 	c.Pipelined(add)
 	c.Conn.(*net.TCPConn).CloseWrite()
 	if rest, err := io.ReadAll(c); len(rest) > 0 || err != nil {
-		h.T.Errorf("after the last reply, got %q and the error %v, want the end of the connection", rest, err)
+		h.T.Errorf("after the last reply, read %q, %v, want EOF", rest, err)
 	}
 }

@@ -44,27 +44,28 @@ func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 		release := disk.Stall()
 		defer release()
 		write(t, conn, strings.Repeat("INCR n\r\n", writes)+"GET n\r\n")
-		suite.Eventually(t, "the writes wait for the disk",
+		suite.Eventually(t, "the writes are waiting for the disk",
 			func() bool { return h.Server.Stats().OutputBytes == repliesTo(writes, 1) })
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); stop(h, harness.Timeout) }()
 		if out, err := io.ReadAll(idle); len(out) > 0 || err != nil {
-			t.Errorf("an idle connection: %q, %v", out, err)
+			t.Errorf("an idle connection read %q, %v, want EOF", out, err)
 		}
 		select {
 		case <-stopped:
-			t.Error("stopped while writes waited for the disk")
+			t.Error("Stop returned while writes were still waiting for the disk")
 		default:
 		}
 		release()
 		out, err := io.ReadAll(conn)
 		if !strings.HasSuffix(string(out), ":200\r\n$3\r\n200\r\n") ||
 			strings.Count(string(out), "\n") != writes+2 || err != nil {
-			t.Errorf("replies end with %q, %v", out[max(0, len(out)-40):], err)
+			t.Errorf("the output ends with %q, %v, want all 200 INCR replies, the GET reply and EOF",
+				out[max(0, len(out)-40):], err)
 		}
 		<-stopped
 		if _, err := net.DialTimeout("tcp", h.Server.Addr().String(), harness.Timeout); err == nil {
-			t.Error("a connection was accepted after the end")
+			t.Error("a connection was accepted after Stop returned")
 		}
 	})
 }
@@ -88,9 +89,9 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 				}
 			})
 		}
-		suite.Eventually(t, "work is done", func() bool { return h.Server.Stats().Calls > 500 })
+		suite.Eventually(t, "500 commands are executed", func() bool { return h.Server.Stats().Calls > 500 })
 		if took := stop(h, harness.Timeout); took > 20*time.Second {
-			t.Errorf("stopping took %v", took)
+			t.Errorf("Stop took %v, want at most 20s", took)
 		}
 		after := disk.CrashClone(nil) // simulate a power failure, which loses unsynced data
 		wg.Wait()
@@ -99,7 +100,7 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 			got := c.Do(fmt.Sprintf("GET client-%d", i))
 			have, _ := strconv.Atoi(resptest.Words(got)) // 0 if the key is absent
 			if have != n && have != n+1 {                // the last write may be durable but unacknowledged
-				t.Errorf("client %d was told %d, the disk has %q", i, n, got)
+				t.Errorf("client %d: the last acknowledged value was %d, but the disk has %q", i, n, got)
 			}
 		}
 	})
@@ -118,7 +119,7 @@ func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 		write(t, conn, strings.Repeat("GET big\r\n", 300))
 		suite.Eventually(t, "output piles up", func() bool { return h.Server.Stats().OutputBytes > 0 })
 		if took := stop(h, harness.Timeout); took < netloop.StopTimeout || took > netloop.StopTimeout+20*time.Second {
-			t.Errorf("stopping took %v, patience is %v", took, netloop.StopTimeout)
+			t.Errorf("Stop took %v, want slightly more than %v", took, netloop.StopTimeout)
 		}
 	})
 }
@@ -132,14 +133,15 @@ func TestStop_WhenTheTimeIsUpEndsWhatStillWaits(t *testing.T) {
 		defer release()
 		conn := dial(h)
 		write(t, conn, "SET a 1\r\n")
-		suite.Eventually(t, "the write waits", func() bool { return h.Server.Stats().OutputBytes > 0 })
+		suite.Eventually(t, "the write is waiting for the disk",
+			func() bool { return h.Server.Stats().OutputBytes > 0 })
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		if err := h.Server.Stop(ctx); err == nil {
-			t.Error("a stop that ran out of time calls itself a success")
+			t.Error("Stop with a canceled context returned nil, want an error")
 		}
 		if out, _ := io.ReadAll(conn); len(out) > 0 {
-			t.Errorf("told %q before the write was durable", out)
+			t.Errorf("the client received %q before the write was durable", out)
 		}
 	})
 }
@@ -163,7 +165,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 				conn := dial(h)
 				conn.SetReadBuffer(4 << 10)
 				write(t, conn, input)
-				suite.Eventually(t, "the reads wait", func() bool {
+				suite.Eventually(t, "the reads are waiting", func() bool {
 					reads, _ := p.Waiting()
 					return reads > 0 && (name == "resp" || h.Server.InFlight.Load() == gets)
 				})
@@ -183,7 +185,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 				}
 				conn.SetLinger(0)
 				conn.Close()
-				suite.Eventually(t, "the connection has gone", func() bool {
+				suite.Eventually(t, "the connection is closed", func() bool {
 					grant() // input that has already arrived is still executed
 					return len(h.Server.Sessions.Open()) == 0
 				})
@@ -207,14 +209,15 @@ func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 			write(t, conn, strings.Repeat("INCR n\r\n", 10)+"GET n\r\n")
 			conns = append(conns, conn)
 		}
-		suite.Eventually(t, "the writes wait", func() bool { return h.Server.Stats().OutputBytes == repliesTo(50, 5) })
+		suite.Eventually(t, "the writes are waiting for the disk",
+			func() bool { return h.Server.Stats().OutputBytes == repliesTo(50, 5) })
 		for _, conn := range conns {
 			conn.SetLinger(0)
 			conn.Close()
 		}
 		release()
-		suite.Eventually(t, "the connections have gone", func() bool { return len(h.Server.Sessions.Open()) == 0 })
-		suite.Eventually(t, "no output is counted", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "the connections are closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
+		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
 		h.Connect().Want("50", "GET n")
 	})
 }

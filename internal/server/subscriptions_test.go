@@ -80,10 +80,10 @@ func TestSubscriber_ThatDoesNotReadIsCutOff(t *testing.T) {
 		pub.Do("PUBLISH news", message)
 	}
 	if !sub.Session.Disconnecting.Load() {
-		t.Error("the messages of a client that does not read take more and more memory")
+		t.Error("a subscriber that does not read was not disconnected after exceeding MaxUnreadMessages")
 	}
 	if n := sub.Session.Messages.Queued.Load() >> 20; n > session.MaxUnreadMessages>>20 {
-		t.Errorf("%d MiB wait", n)
+		t.Errorf("%d MiB of messages are queued, want at most %d", n, session.MaxUnreadMessages>>20)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestPublish_NoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
 		pub.BeforeSync(publish)
 		sub.Session.Complete(<-sub.Delivered)
 		if got := sub.BeforeSync(""); got != "" {
-			t.Errorf("%q: the subscriber hears of it before the fsync: %q", publish, got)
+			t.Errorf("%q: the subscriber received %q before the fsync, want nothing", publish, got)
 		}
 		release()
 		resptest.Check(t, sub.Exchange(""), []any{"message", "news", "k"})
@@ -118,7 +118,7 @@ func TestSubscribe_UserWhoWasRemovedHearsNothing(t *testing.T) {
 	rewriteUsers(h, "somebody", authtest.Admin)
 	pub.DoAll("AUTH somebody somebody", "PUBLISH shop:news secret")
 	if !sub.Session.Disconnecting.Load() {
-		t.Error("the connection stays open")
+		t.Error("the removed user's connection is still open")
 	}
 	if got := sub.Pushed(); got != "" {
 		t.Errorf("the subscriber received %q, want nothing", got)
@@ -133,5 +133,5 @@ func TestPublish_ClientMayFloodItself(t *testing.T) {
 	c := dialRESP(h, "HELLO 3", "SUBSCRIBE news")
 	go c.Send("PUBLISH news", strings.Repeat("x", session.MaxUnreadMessages+1))
 	c.WantClosed()
-	suite.Eventually(t, "the connection has ended", func() bool { return len(h.Server.Sessions.Open()) == 0 })
+	suite.Eventually(t, "the connection is closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
 }

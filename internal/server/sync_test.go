@@ -32,13 +32,14 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 		for before, deadline := turns(), time.Now().Add(harness.Timeout); turns() < before+10; {
 			writer.Want("+OK", "SET k v")
 			if time.Now().After(deadline) {
-				t.Fatal("the loop does not sync itself")
+				t.Fatal("timed out waiting for the event loop to sync inline")
 			}
 		}
 		release := disk.Stall()
 		defer release()
 		writer.Send("SET k v")
-		suite.Eventually(t, "the reply waits", func() bool { return h.Server.Stats().OutputBytes > 0 })
+		suite.Eventually(t, "the reply is waiting for the disk",
+			func() bool { return h.Server.Stats().OutputBytes > 0 })
 		reader.Want(nil, "GET absent")
 		release()
 		writer.WantNext("+OK")

@@ -34,7 +34,7 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 		Settings: func(c *config.Server) { c.IOThreads = 1 }})
 	listen(h, "loops")
 	if h.Engine.Partition([]byte("slow")) == h.Engine.Partition([]byte("fast")) {
-		t.Fatal("the keys must be in two partitions")
+		t.Fatal("the keys slow and fast are in the same partition; the test needs two")
 	}
 	fast := dialRESP(h)
 	conns := make([]*resptest.Client, 10)

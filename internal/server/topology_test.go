@@ -71,7 +71,7 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		"cluster_slots_pfail:2048", "cluster_slots_fail:0", "cluster_known_nodes:5", "cluster_size:3",
 		"cluster_current_epoch:7"} {
 		if !strings.Contains(info, want+"\r\n") {
-			t.Errorf("CLUSTER INFO lacks %s: %q", want, info)
+			t.Errorf("CLUSTER INFO does not contain %s: %q", want, info)
 		}
 	}
 	node := func(n int) []any { return []any{fmt.Sprint("10.0.0.", n+1), 7000, nodeIDs[n] + "00000000", []any{}} }
@@ -94,7 +94,7 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	resptest.Check(t, shards, []any{firstShard, resptest.Any, resptest.Any})
 	if strings.Count(shards, resptest.Bulk("failed")) != 1 ||
 		strings.Count(shards, resptest.Bulk("master")) != 3 || strings.Count(shards, resptest.Bulk("replica")) != 1 {
-		t.Errorf("CLUSTER SHARDS: %q", shards)
+		t.Errorf("CLUSTER SHARDS = %q, want 3 masters, 1 replica and 1 failed node", shards)
 	}
 	for command, want := range map[string]string{
 		"CLUSTER REPLICAS " + cc:                      "*1\r\n" + resptest.Bulk(lines[4]),
@@ -106,25 +106,25 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		"CLUSTER KEYSLOT foo":                         ":12182\r\n",
 	} {
 		if got := c.Try(command); got != want {
-			t.Errorf("%s: %q, want %q", command, got, want)
+			t.Errorf("%s = %q, want %q", command, got, want)
 		}
 	}
 	links := c.Try("CLUSTER LINKS")
 	firstLink := []any{"direction", "to", "node", a, resptest.Any, resptest.Any}
 	resptest.Check(t, links, []any{firstLink, resptest.Any, resptest.Any, resptest.Any})
 	if strings.Contains(links, d) {
-		t.Errorf("CLUSTER LINKS has the node that is down: %q", links)
+		t.Errorf("CLUSTER LINKS includes the node that is down: %q", links)
 	}
 	if got := c.Try("INFO cluster"); !strings.Contains(got, "cluster_enabled:1\r\n") ||
 		!strings.Contains(got, "partitions_led:8\r\n") {
-		t.Errorf("INFO: %q", got)
+		t.Errorf("INFO cluster = %q, want cluster_enabled:1 and partitions_led:8", got)
 	}
 	if got := c.Try("HELLO 3"); !strings.Contains(got, resptest.Bulk("mode")+resptest.Bulk("cluster")) {
-		t.Errorf("HELLO: %q", got)
+		t.Errorf("HELLO = %q, want mode cluster", got)
 	}
 	if got := c.Try("VEGA INFO"); !strings.Contains(got, "epoch:7\r\n") ||
 		!strings.Contains(got, "consistency:lease\r\n") {
-		t.Errorf("VEGA INFO: %q", got)
+		t.Errorf("VEGA INFO = %q, want epoch:7 and consistency:lease", got)
 	}
 }
 
@@ -135,10 +135,10 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 		peer     *harness.Peer
 		cluster  bool // connect to the Redis Cluster port
 	}{
-		"a standalone node":         {nil, nil, false},
-		"its Redis Cluster port":    {nil, nil, true},
-		"a node that may get peers": {func(c *config.Server) { c.PeerAddr = "127.0.0.1:0" }, nil, false},
-		"a node with peers":         {nil, harness.NewPeer(), true},
+		"a standalone node":                       {nil, nil, false},
+		"its Redis Cluster port":                  {nil, nil, true},
+		"a node with a peer address but no peers": {func(c *config.Server) { c.PeerAddr = "127.0.0.1:0" }, nil, false},
+		"a node with peers":                       {nil, harness.NewPeer(), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := harness.New(t, harness.Options{Settings: tc.settings, Peer: tc.peer, Server: func(o *server.Options) {
@@ -155,16 +155,16 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 				enabled = "cluster_enabled:1\r\n"
 			}
 			if got := c.Try("HELLO 2"); !strings.Contains(got, resptest.Bulk("mode")+resptest.Bulk(mode)) {
-				t.Errorf("HELLO: %q", got)
+				t.Errorf("HELLO = %q, want mode %s", got, mode)
 			}
 			if got := c.Try("INFO server cluster"); !strings.Contains(got, "redis_mode:"+mode+"\r\n") ||
 				!strings.Contains(got, enabled) {
-				t.Errorf("INFO: %q", got)
+				t.Errorf("INFO = %q, want redis_mode:%s and %q", got, mode, enabled)
 			}
 			for _, command := range []string{"CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES", "CLUSTER INFO",
 				"CLUSTER MYID", "CLUSTER KEYSLOT k", "CLUSTER HELP", "CLUSTER MEET a 1", "CLUSTERSCAN 0", "ASKING"} {
 				if got := c.Try(command); (got == disabled) == tc.cluster {
-					t.Errorf("%s returned %q, want it rejected: %v", command, got, !tc.cluster)
+					t.Errorf("%s returned %q, want rejected = %v", command, got, !tc.cluster)
 				}
 			}
 			c.Want("+OK", "READONLY")
@@ -187,7 +187,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	c, hello := connectPushed(h)
 	if hello.Features != wire.FeaturePush|wire.FeatureSessions || hello.Epoch != 7 ||
 		hello.TimeMs != uint64(h.Server.NowMs()) {
-		t.Errorf("the server's hello is %+v, want pushes, sessions, epoch 7 and the current time", hello)
+		t.Errorf("server hello = %+v, want pushes, sessions, epoch 7 and the current time", hello)
 	}
 	quiet := h.ConnectNative()
 	resp := h.Connect()
@@ -197,14 +197,14 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 		for _, r := range c.Frames() {
 			var topology wire.Topology
 			if err := topology.Decode(r.Body); err != nil || r.Kind != wire.KindTopology || r.ID != 0 {
-				t.Fatalf("the pushed frame is %+v (decoding error: %v), want a topology with ID 0", r, err)
+				t.Fatalf("pushed frame = %+v (decoding error: %v), want a topology with ID 0", r, err)
 			}
 			all = append(all, topology)
 		}
 		return all
 	}
 	if h.Server.Native().PushToAll() || len(pushed()) != 0 {
-		t.Error("pushed what the client has been told of")
+		t.Error("a topology was pushed although the client already has its epoch")
 	}
 	for range 3 { // after several changes, only the newest is pushed
 		topology.Epoch++
@@ -214,22 +214,22 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	h.Server.Native().PushToAll()
 	if got := pushed(); len(got) != 1 || got[0].Epoch != 10 || got[0].Nodes[2].Address != "10.0.0.3:7000" ||
 		got[0].Partitions[4].Term != 5 {
-		t.Errorf("the pushed topologies are %+v, want one with epoch 10, the third node and term 5", got)
+		t.Errorf("pushed topologies = %+v, want one with epoch 10, the third node and term 5", got)
 	}
 	if h.Server.Native().PushToAll() || len(pushed()) != 0 {
-		t.Error("pushed twice")
+		t.Error("the same topology was pushed twice")
 	}
 	// The push is deferred while the client is not reading its output.
 	topology.Epoch++
 	p.SetTopology(topology)
 	c.Session.Status.OutSince.Store(1)
 	if !h.Server.Native().PushToAll() || len(pushed()) != 0 {
-		t.Error("pushed to a client that does not read, or forgot about it")
+		t.Error("for a client that is not reading, want no push and PushToAll() = true so that it is retried")
 	}
 	c.Session.Status.OutSince.Store(0)
 	h.Server.Native().PushToAll()
 	if got := pushed(); len(got) != 1 || got[0].Epoch != 11 {
-		t.Errorf("after it has read: %+v", got)
+		t.Errorf("after the client resumed reading, pushed topologies = %+v, want one with epoch 11", got)
 	}
 	// A client that has fetched the new topology itself does not need a push.
 	topology.Epoch++
@@ -238,10 +238,10 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 		t.Errorf("TOPOLOGY returned %+v, want OK", r)
 	}
 	if h.Server.Native().PushToAll() || len(pushed()) != 0 {
-		t.Error("pushed what was asked for")
+		t.Error("a topology was pushed although the client had already fetched it")
 	}
 	if len(quiet.Delivered) != 0 || len(resp.Delivered) != 0 {
-		t.Error("clients that do not want topologies were bothered")
+		t.Error("a topology was pushed to a client that did not ask for pushes")
 	}
 }
 
@@ -262,7 +262,7 @@ func TestTopology_PushesComeOverBothDrivers(t *testing.T) {
 			p.SetTopology(topology)
 			var got wire.Topology
 			if r := readReply(t, in); r.Kind != wire.KindTopology || got.Decode(r.Body) != nil || got.Epoch != epoch {
-				t.Fatalf("%+v, epoch %d", r, got.Epoch)
+				t.Fatalf("received %+v with epoch %d, want a topology with epoch %d", r, got.Epoch, epoch)
 			}
 		}
 	})

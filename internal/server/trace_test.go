@@ -46,6 +46,6 @@ func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
 	traces.Close(t.Context())
 	want := span{"4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7", "SET"}
 	if spans := <-got; len(spans) != 1 || spans[0] != want {
-		t.Errorf("%+v, want %+v", spans, want)
+		t.Errorf("spans = %+v, want only %+v", spans, want)
 	}
 }

@@ -35,7 +35,7 @@ func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) 
 		c.Want("+RESET", "RESET")
 		c.Want(-1, "CLIENT GETREDIR")
 		if n := h.Server.Hub.TrackingClients(); n != 0 {
-			t.Errorf("%d clients are tracked after RESET, want none", n)
+			t.Errorf("%d clients are tracked after RESET, want 0", n)
 		}
 	})
 }

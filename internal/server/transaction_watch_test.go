@@ -16,9 +16,9 @@ import (
 func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
 	aborted := []any{"+OK", "+QUEUED", resptest.NilArray}
 	for name, move := range map[string]func(*harness.Peer){
-		"another leader":  func(p *harness.Peer) { p.SetLeader("10.0.0.2:7000", 0) },
-		"without address": func(p *harness.Peer) { p.SetLeader("", 0) },
-		"no leader":       func(p *harness.Peer) { p.RemoveLeader(0) },
+		"another leader":         func(p *harness.Peer) { p.SetLeader("10.0.0.2:7000", 0) },
+		"leader address unknown": func(p *harness.Peer) { p.SetLeader("", 0) },
+		"no leader":              func(p *harness.Peer) { p.RemoveLeader(0) },
 	} {
 		for _, command := range []string{"SET @ 1", "GET @", "EVAL return(1) 1 @"} {
 			h, p := harness.NewWithPeer(t, harness.Options{})
@@ -31,7 +31,7 @@ func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
 				t.Errorf("%s, %s: the transaction returned %q, want %q", name, command, got, aborted)
 			}
 			if got := c.TryRaw(transaction); !strings.Contains(got, "-EXECABORT") {
-				t.Errorf("%s, %s, without WATCH: %q", name, command, got)
+				t.Errorf("%s, %s: without WATCH, the transaction returned %q, want EXECABORT", name, command, got)
 			}
 		}
 	}
@@ -49,7 +49,7 @@ func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
 		c.Try("WATCH "+key, "MULTI", "SET "+key+" 1", "EXEC")
 		p.Fail(fault)
 		if got := c.Ready(); got != want {
-			t.Errorf("with the fault %v, the transaction returned %q, want %q", fault, got, want)
+			t.Errorf("with the injected error %v, the transaction returned %q, want %q", fault, got, want)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestWatch_ARedirectionBeforeMultiIsAnErrorOnce(t *testing.T) {
 		p.SetLeader("10.0.0.2:7000", 0, 1)
 		for _, step := range [][2]string{{other, "-MOVED "}, {key, "-ERR the leader"}, {key, "-MOVED "}} {
 			if got := c.Try(command + " " + step[0]); !strings.HasPrefix(got, step[1]) {
-				t.Errorf("%s %s: %q, want %q", command, step[0], got, step[1])
+				t.Errorf("%s %s = %q, want the prefix %q", command, step[0], got, step[1])
 			}
 		}
 		resptest.Check(t, c.Try("MULTI", "SET "+other+" 1", "EXEC"), "+OK", "+QUEUED", resptest.NilArray)

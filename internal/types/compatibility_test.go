@@ -40,16 +40,17 @@ func redisCommands(t *testing.T) (all []redisCommand) {
 func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 	all := redisCommands(t)
 	if len(all) < 380 {
-		t.Fatalf("only %d commands", len(all))
+		t.Fatalf("testdata/redis.txt lists %d commands, want at least 380", len(all))
 	}
 	for _, c := range all {
 		name, _, isSub := strings.Cut(c.name, "|")
 		if has := types.Table().Find(c.name) != nil; has != c.has {
-			t.Errorf("%s: the table has it: %v; testdata/redis.txt says %v", c.name, has, c.has)
+			t.Errorf("%s: in the command table = %v, but testdata/redis.txt says %v", c.name, has, c.has)
 		}
 		_, err := types.Table().Resolve([][]byte{[]byte(name)})
 		if !isSub && !c.has && !strings.Contains(err.Error(), "VegaDB does not have") {
-			t.Errorf("%s is missing, and an error does not explain it: add it to missing in command/errors.go", c.name)
+			t.Errorf("%s is unsupported, but its error does not say so; add it to the constant missing in "+
+				"command/errors.go", c.name)
 		}
 	}
 }
@@ -70,7 +71,7 @@ func TestCompatibility_TableOfDifferencesIsThatOfTheList(t *testing.T) {
 	before, rest, found := bytes.Cut(page, []byte(commandsBegin))
 	old, after, ends := bytes.Cut(rest, []byte(commandsEnd))
 	if !found || !ends {
-		t.Fatalf("%s lacks the marks of the table", compatibilityPath)
+		t.Fatalf("%s does not contain the commands:begin and commands:end markers", compatibilityPath)
 	}
 	table := compatibilityTables(redisCommands(t))
 	if *update {
@@ -79,7 +80,7 @@ func TestCompatibility_TableOfDifferencesIsThatOfTheList(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(old) != table {
-		t.Errorf("%s is not what testdata/redis.txt says: run go test ./internal/types -update", compatibilityPath)
+		t.Errorf("%s is out of date with testdata/redis.txt; run go test ./internal/types -update", compatibilityPath)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-var update = flag.Bool("update", false, "write docs/commands.md")
+var update = flag.Bool("update", false, "regenerate docs/commands.md and the other generated files")
 
 func TestTable_MatchesTheDocumentation(t *testing.T) {
 	const path = "../../docs/commands.md"
@@ -29,7 +29,7 @@ func TestTable_MatchesTheDocumentation(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want.Bytes()) {
-		t.Fatalf("%s is not what the table says: run go test ./internal/types -update", path)
+		t.Fatalf("%s is out of date with the command table; run go test ./internal/types -update", path)
 	}
 }
 
@@ -41,13 +41,13 @@ func TestTable_EveryCommandIsDescribed(t *testing.T) {
 	for id := range types.Table().MaxID() + 1 {
 		s := types.Table().ByID(uint16(id))
 		if s.Summary == "" || s.Since == "" || s.Complexity == "" {
-			t.Errorf("%s lacks a summary, a version or its complexity", s.FullName())
+			t.Errorf("%s is missing its Summary, Since or Complexity", s.FullName())
 		}
 		if !documented[s.Group] {
-			t.Errorf("%s is in group %q, which the documentation leaves out", s.FullName(), s.Group)
+			t.Errorf("%s is in group %q, which is not a documented group", s.FullName(), s.Group)
 		}
 		if (s.Parent == nil || s.Arity != 2) && s.Arity != 1 && len(s.Subs) == 0 && s.Syntax == "" && s.Name != "quit" {
-			t.Errorf("%s takes arguments and has no syntax", s.FullName())
+			t.Errorf("%s accepts arguments but has no Syntax", s.FullName())
 		}
 	}
 }
@@ -61,7 +61,7 @@ func TestTable_ArityFollowsFromTheSyntax(t *testing.T) {
 		"ping": -1, "quit": -1, "command": -1,
 	} {
 		if got := types.Table().Find(name).Arity; got != want {
-			t.Errorf("%s: arity %d, want %d", name, got, want)
+			t.Errorf("%s: Arity = %d, want %d", name, got, want)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func TestSyntax_ArgumentsHaveTypesThatRedisKnows(t *testing.T) {
 			switch arg.Type {
 			case syntax.Key, syntax.String, syntax.Integer, syntax.Time, syntax.Pattern, syntax.Token, syntax.OneOf, syntax.Block, "double":
 			default:
-				t.Errorf("%s: %s has the type %q", command, arg.Name, arg.Type)
+				t.Errorf("%s: argument %s has type %q, which Redis does not define", command, arg.Name, arg.Type)
 			}
 			check(command, arg.Args)
 		}
@@ -91,7 +91,7 @@ func TestTags_NameOneCommandEach(t *testing.T) {
 	}
 	for tag := command.TagHelp + 1; int(tag) < len(owners); tag++ {
 		if owners[tag] != 1 {
-			t.Errorf("%d commands have the tag %d, want 1", owners[tag], tag)
+			t.Errorf("%d commands have tag %d, want 1", owners[tag], tag)
 		}
 	}
 }

@@ -101,16 +101,16 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 		for _, line := range c.lines {
 			name := line[:min(len(line), 50)]
 			if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) {
-				t.Errorf("%s: its entry would get no limits", name)
+				t.Errorf("%s: NeedsLimits() = false, want true", name)
 			}
 			var replies []string
 			leader.ApplyLimited(c.limits, &replies, line)
 			follower.ApplyLimited(c.limits, nil, line)
 			if replies[0] != replyOf(c.want) {
-				t.Errorf("%s: got the reply %.80q, want %q", name, replies[0], replyOf(c.want))
+				t.Errorf("%s = %.80q, want %q", name, replies[0], replyOf(c.want))
 			}
 			if commandtest.Fingerprint(leader.Data, leader.Now) != before || commandtest.Fingerprint(follower.Data, leader.Now) != before {
-				t.Fatalf("%s has changed the data", name)
+				t.Fatalf("%s modified the data although it exceeded a limit", name)
 			}
 		}
 		// With generous limits, each command must behave as it does without limits.
@@ -118,7 +118,7 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 			var replies []string
 			leader.ApplyLimited(command.Limits{Reply: 1 << 30, Scratch: 1 << 30, Growth: 1 << 30, Work: 1 << 30}, &replies, line)
 			if want := follower.Run(words(line)); replies[0] != want {
-				t.Errorf("%.50s within its limits: %.80q, want %.80q", line, replies[0], want)
+				t.Errorf("%.50s within its limits = %.80q, want %.80q", line, replies[0], want)
 			}
 		}
 	}
@@ -141,16 +141,16 @@ func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 		var replies []string
 		x.ApplyLimited(command.Limits{Work: 20_000}, &replies, line)
 		if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != replyOf(command.ErrWorkLimit) {
-			t.Errorf("%.50s gets no limits, or the reply %.50q", line, replies[0])
+			t.Errorf("%.50s = %.50q, want NeedsLimits() to be true and the work limit error", line, replies[0])
 		}
 		if commandtest.Fingerprint(x.Data, x.Now) != before {
-			t.Fatalf("%.50s has changed the data", line)
+			t.Fatalf("%.50s modified the data although it exceeded the work limit", line)
 		}
 	}
 	var replies []string
 	x.ApplyLimited(command.Limits{Work: 20_000}, &replies, "XTRIM stream MAXLEN 490 DELREF", "XTRIM stream MAXLEN 0")
 	if got := strings.Join(replies, ""); got != ":10\r\n:490\r\n" {
-		t.Errorf("within the limit: %q", got)
+		t.Errorf("replies to XTRIM within the work limit = %q, want 10 and 490", got)
 	}
 }
 
@@ -168,7 +168,8 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 		x.ApplyLimited(command.Limits{Reply: 200_000, Work: 20_000}, &replies, strings.Split(all, ",")...)
 		last := replies[len(replies)-1]
 		if replies[0][0] == '-' || (want == nil && last[0] == '-') || (want != nil && last != replyOf(want)) {
-			t.Errorf("%.50s: first %.40q, last %.40q", lines, replies[0], last)
+			t.Errorf("%.50s: first reply = %.40q, last reply = %.40q; want success followed by error %v",
+				lines, replies[0], last, want)
 		}
 		x.Line("RENAMENX a string")
 	}
@@ -177,7 +178,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
 	const line = "SORT list BY store GET store GET #"
 	if spec, _ := types.Table().Resolve(words(line)); spec.Kind != command.KindRead {
-		t.Error("it would enter the log, and its reply would have no limit")
+		t.Error("SORT was not classified as a read, so it would enter the log and its reply would be unlimited")
 	}
 	leader := newFilledExecutor(t)
 	follower := newFilledExecutor(t)
@@ -185,7 +186,7 @@ func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
 	leader.ApplyLimited(command.Limits{Work: 20_000}, new([]string), lines...)
 	follower.ApplyLimited(command.Limits{Work: 20_000}, nil, lines...)
 	if commandtest.Fingerprint(leader.Data, leader.Now) != commandtest.Fingerprint(follower.Data, leader.Now) {
-		t.Error("the replicas differ")
+		t.Error("the leader's and the follower's data differ")
 	}
 }
 
@@ -205,7 +206,8 @@ func TestRestore_CountsTheDecodedSizeOfItsPayload(t *testing.T) {
 		var reply string
 		allocated := allocatedBy(func() { x.Apply(command.SinkFunc(func(_ int, r *command.Result) { reply = string(r.Bytes) })) })
 		if reply != replyOf(want) || allocated > 1<<20 {
-			t.Errorf("type %d: %d bytes allocated for %q", v.Type, allocated, reply)
+			t.Errorf("type %d: restore allocated %d bytes and replied %q, want at most 1 MiB and %q",
+				v.Type, allocated, reply, replyOf(want))
 		}
 	}
 }
@@ -234,10 +236,10 @@ func TestLimits_HoldForAllCommandsOfAnEntryTogether(t *testing.T) {
 		refused += fmt.Sprint(collection.OneIf(reply[0] == '-'))
 	}
 	if want := "10010010"; refused != want {
-		t.Errorf("refused: %s, want %s", refused, want)
+		t.Errorf("rejected commands = %s, want %s (1 means rejected)", refused, want)
 	}
 	if commandtest.Fingerprint(leader.Data, leader.Now) != commandtest.Fingerprint(follower.Data, leader.Now) {
-		t.Error("the replicas differ")
+		t.Error("the leader's and the follower's data differ")
 	}
 }
 
@@ -252,7 +254,8 @@ func TestLimits_EndATransactionOfManyScans(t *testing.T) {
 		var replies []string
 		x.ApplyLimited(command.Limits{Reply: 1 << 30, Work: 20_000}, &replies, strings.Split(strings.Repeat(line+",", 99)+line, ",")...)
 		if replies[0][0] == '-' || replies[99] != replyOf(command.ErrWorkLimit) {
-			t.Errorf("%s: first %.40q, last %.40q", line, replies[0], replies[99])
+			t.Errorf("%s: first reply = %.40q, last reply = %.40q; want success followed by the work limit error",
+				line, replies[0], replies[99])
 		}
 	}
 }
@@ -280,7 +283,8 @@ func TestLimits_StopAReadBeforeItsReplyIsBuilt(t *testing.T) {
 		allocated := allocatedBy(func() { call.Read(spec, args, &w, x, x.Now, 1) })
 		// The full reply would be 10 MB.
 		if string(w.Buf) != replyOf(command.ErrReplyLimit) || allocated > 1<<20 {
-			t.Errorf("%.40s: %d bytes allocated for %.60q", line, allocated, w.Buf)
+			t.Errorf("%.40s allocated %d bytes and replied %.60q, want at most 1 MiB and the reply limit error",
+				line, allocated, w.Buf)
 		}
 	}
 }
@@ -292,7 +296,7 @@ func TestApply_BuildsNoReplyWithoutASink(t *testing.T) {
 	command.SetCount(x.Entry, 2)
 	// The full replies would be 20 MB.
 	if allocated := allocatedBy(func() { x.Apply(nil) }); allocated > 1<<20 {
-		t.Errorf("%d bytes allocated", allocated)
+		t.Errorf("Apply(nil) allocated %d bytes, want at most 1 MiB", allocated)
 	}
 }
 
@@ -319,7 +323,7 @@ func TestLimits_CountThePlainSizeOfManyPackedValues(t *testing.T) {
 		line := fmt.Sprint("ZUNIONSTORE result ", keys, numbered(" key", keys))
 		x.ApplyLimited(command.Limits{Scratch: keys * 3000}, &replies, line)
 		if want := replyOf(command.ErrBufferLimit); replies[0] != want {
-			t.Errorf("the reply is %q, want %q", replies[0], want)
+			t.Errorf("ZUNIONSTORE = %q, want %q", replies[0], want)
 		}
 	}
 }
@@ -337,9 +341,9 @@ func TestJSONMSet_KeepsOneDecompressedDocumentAtATime(t *testing.T) {
 	before.MayContinue(0)
 	x.Applier.SetCheckpoint(&during)
 	if reply := x.Line("JSON.MSET " + strings.Join(request, " ")); reply != "+OK\r\n" {
-		t.Fatalf("the reply is %q, want OK", reply)
+		t.Fatalf("JSON.MSET = %q, want OK", reply)
 	}
 	if during.bytes == 0 || during.bytes > before.bytes+documents*memberBytes/2 {
-		t.Errorf("the heap grew from %d to %d bytes, want at most a few documents more", before.bytes, during.bytes)
+		t.Errorf("heap grew from %d to %d bytes, want growth of at most a few documents", before.bytes, during.bytes)
 	}
 }

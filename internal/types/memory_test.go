@@ -21,7 +21,7 @@ func TestMemoryUsage_IsNearTheRealMemory(t *testing.T) {
 		estimateBefore, realBefore := add(0, 1000) // baseline that excludes the table's fixed overhead
 		estimate, real := add(1000, 10_000)
 		if ratio := float64(estimate-estimateBefore) / float64(real-realBefore); ratio < 0.85 || ratio > 1.15 {
-			t.Errorf("%s: the estimate is %.2f times the memory", form, ratio)
+			t.Errorf("%s: MEMORY USAGE is %.2f times the actual memory, want 0.85 to 1.15", form, ratio)
 		}
 	}
 }

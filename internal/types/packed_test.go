@@ -28,7 +28,7 @@ func TestSortedSet_IsPackedUpTo4KiBFromVersion4On(t *testing.T) {
 			x.Data.LockAll()
 			defer x.Data.UnlockAll()
 			if _, _, found := x.Find([]byte(key), &e); !found {
-				t.Fatalf("version %d: the key %s is absent", version, key)
+				t.Fatalf("version %d: key %s not found", version, key)
 			}
 			return e
 		}
@@ -42,7 +42,8 @@ func TestSortedSet_IsPackedUpTo4KiBFromVersion4On(t *testing.T) {
 
 		for _, key := range []string{"added", "copied", "union", "restored", "stored", "replayed"} {
 			if e := find(key); e.Large() != (version < clusterversion.V4) {
-				t.Errorf("version %d: Large() = %v for the key %s", version, e.Large(), key)
+				t.Errorf("version %d: Large() = %v for key %s, want true only before version 4",
+					version, e.Large(), key)
 			}
 		}
 	}

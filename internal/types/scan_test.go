@@ -28,12 +28,13 @@ func TestScan_EndsItsPageAtALimitAndMissesNothing(t *testing.T) {
 				cursor = page[0]
 				members = append(members, page[1:]...)
 				if _, err := strconv.ParseInt(cursor, 10, 32); err != nil {
-					t.Fatalf("%s: the cursor does not fit into an int32: %v", scan, err)
+					t.Fatalf("%s: cursor does not fit in an int32: %v", scan, err)
 				}
 			}
 			slices.Sort(members)
 			if len(members) != 500 || len(slices.Compact(members)) != 500 || pages < 2 {
-				t.Errorf("%s with %+v: %d members in %d pages, want each of 500 once, in several pages",
+				t.Errorf("%s with %+v returned %d members in %d pages, want each of the 500 members once, "+
+					"in several pages",
 					scan, limits, len(members), pages)
 			}
 		}
@@ -45,13 +46,13 @@ func TestScan_ContinuesACursorOfVersion3(t *testing.T) {
 	x.Version = clusterversion.V3
 	first := resptest.Strings(x.Line("SSCAN set 0 COUNT 100"))
 	if len(first[0]) < 13 {
-		t.Errorf("version 3 returned the cursor %s, want one of 48 bits", first[0])
+		t.Errorf("SSCAN at version 3 returned cursor %s, want a 48-bit cursor", first[0])
 	}
 	x.Version = clusterversion.V4
 	rest := resptest.Strings(x.Line("SSCAN set " + first[0] + " COUNT 1000"))
 	got := slices.Concat(first[1:], rest[1:])
 	if want := resptest.Strings(x.Line("SMEMBERS set")); !slices.Equal(got, want) {
-		t.Errorf("the two pages have %d members, want the %d of SMEMBERS", len(got), len(want))
+		t.Errorf("the two pages contain %d members, want the same %d members as SMEMBERS", len(got), len(want))
 	}
 }
 

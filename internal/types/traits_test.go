@@ -43,11 +43,11 @@ func TestTraits_AreThoseOfTheGoldenFile(t *testing.T) {
 	recorded := strings.Split(strings.TrimSpace(string(text)), "\n")
 	for _, line := range lines {
 		if !slices.Contains(recorded, line) {
-			t.Errorf("not recorded: %s", line)
+			t.Errorf("line missing from the golden file: %s", line)
 		}
 	}
 	if !slices.Equal(lines, recorded) {
-		t.Errorf("%s is out of date: run go test ./internal/types -update, and review its diff", traitsFile)
+		t.Errorf("%s is out of date; run go test ./internal/types -update and review the diff", traitsFile)
 	}
 }
 

@@ -73,12 +73,14 @@ func TestVersions_EveryCommandAndOptionHasTheVersionThatIntroducedIt(t *testing.
 		released := strings.Split(strings.TrimSpace(string(text)), "\n")
 		for _, line := range got {
 			if !slices.Contains(released, line) {
-				t.Errorf("version %d did not have %q: set Introduced or NewOptions, see CONTRIBUTING.md", v, line)
+				t.Errorf("version %d was released without %q; set Introduced or NewOptions (see "+
+					"CONTRIBUTING.md)", v, line)
 			}
 		}
 		for _, line := range released {
 			if !slices.Contains(got, line) {
-				t.Errorf("version %d had %q, which old logs may still contain", v, line)
+				t.Errorf("version %d was released with %q, which must stay because old logs may "+
+					"still contain it", v, line)
 			}
 		}
 	}
@@ -97,12 +99,13 @@ func TestVersions_NewOptionIsRefusedAndIsNoOptionInOlderEntries(t *testing.T) {
 		for token, introduced := range s.NewOptions {
 			example, ok := newOptionExamples[s.FullName()+" "+token]
 			if !ok {
-				t.Errorf("newOptionExamples lacks the option %s of %s", token, s.FullName())
+				t.Errorf("newOptionExamples has no example for option %s of %s", token, s.FullName())
 				continue
 			}
 			err := s.CheckVersion(bytes.Fields([]byte(example)), introduced-1, nil)
 			if err == nil || !strings.Contains(err.Error(), "the option "+token) {
-				t.Errorf("before version %d, %s gets %v, want a refusal of the option", introduced, example, err)
+				t.Errorf("before version %d, CheckVersion(%s) = %v, want an error that names the option",
+					introduced, example, err)
 			}
 			if s.Do == nil || s.Kind != command.KindWrite {
 				continue // Executor logs the raw arguments only for writes with Do
@@ -110,11 +113,11 @@ func TestVersions_NewOptionIsRefusedAndIsNoOptionInOlderEntries(t *testing.T) {
 			x := commandtest.New(t, types.Table(), 2)
 			x.Version = introduced - 1
 			if reply := x.Line(example); !strings.HasPrefix(reply, "-") {
-				t.Errorf("in an older entry, %s has the reply %q: use Call.IsOption", example, reply)
+				t.Errorf("in an older entry, %s = %q, want an error; use Call.IsOption", example, reply)
 			}
 			x.Version = introduced
 			if reply := x.Line(example); strings.HasPrefix(reply, "-") {
-				t.Errorf("in version %d, %s has the reply %q", introduced, example, reply)
+				t.Errorf("at version %d, %s = %q, want no error", introduced, example, reply)
 			}
 		}
 	}

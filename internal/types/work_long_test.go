@@ -211,16 +211,17 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 			before := given + command.CheckpointSteps + command.StepsOf(len(c.reply))
 			ratioUnnoticed = min(ratioUnnoticed, float64(c.unnoticed)/unit/float64(before))
 		}
-		t.Logf("%5.1f units for each of %d steps, %v: %s", ratio, c.work, c.total, name)
+		t.Logf("%5.1f units per step, %d steps, %v: %s", ratio, c.work, c.total, name)
 		switch isRead := spec.Kind == command.KindRead; {
 		case c.reply[0] == '-':
-			t.Errorf("%s: got the reply %q, want no error", name, c.reply)
+			t.Errorf("%s = %q, want no error", name, c.reply)
 		case ratio > factor:
-			t.Errorf("%s counts too little work: a step takes %.0f units", name, ratio)
+			t.Errorf("%s counts too little work: a step takes %.0f units, want at most %d", name, ratio, factor)
 		case ratioUnnoticed > factor:
-			t.Errorf("%s counts its work too late: after %v", name, c.unnoticed)
+			t.Errorf("%s counts its work too late: the first checkpoint came after %v", name, c.unnoticed)
 		case isRead && !spec.IsLongRead() && c.work > given+command.StepsOf(len(c.reply)):
-			t.Errorf("%s has %d steps, but a transaction would execute it in the log", name, c.work)
+			t.Errorf("%s takes %d steps but is not marked as a long read, so a transaction would "+
+				"execute it in the log", name, c.work)
 		}
 	}
 	for id := range table.MaxID() + 1 {

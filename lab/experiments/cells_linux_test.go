@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/lab/labtest"
 )
 
-var seeds = flag.Int("seeds", 1, "run each cell with this many seeds, from its own on")
+var seeds = flag.Int("seeds", 1, "number of consecutive seeds to run for each cell, starting with the "+
+	"cell's own seed")
 
 // This test runs the cells of every experiment, and checks that the sentences, node cards and
 // finding agree with the run. Without the long build tag, it runs only one cell per row.

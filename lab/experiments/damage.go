@@ -8,21 +8,21 @@ import (
 
 func damage() *Experiment {
 	return &Experiment{
-		Number: 10, Slug: "10-damage", Topic: "Damaged disks and checksums",
-		Title: "One bit on one disk is wrong. What does Ben see?",
-		Hello: "Three nodes keep a shopping list, each on its own disk.",
-		Intro: "Ana writes “eggs: 12” on the shopping list. All three nodes have it on disk. Then node 2 " +
-			"is restarted, and meanwhile **one bit on its disk flips**: on the disk it says “eggs: 13” now. " +
-			"Node 2 starts again, and Ben asks it for the list.",
-		Suppose: "Suppose that any copy will do for Ben's app. " +
-			"By default, VegaDB's client asks for the latest value.",
+		Number: 10, Slug: "10-damage", Topic: "Disk corruption and checksums",
+		Title: "A bit flips on one disk. What does Ben see?",
+		Hello: "Three nodes store a shopping list, each on its own disk.",
+		Intro: "Ana adds “eggs: 12” to the shopping list, and all three nodes write it to disk. While node " +
+			"2 is down for a restart, **one bit on its disk flips**, so that its copy now reads “eggs: " +
+			"13”. After the restart, Ben asks node 2 for the list.",
+		Suppose: "Suppose that Ben's app accepts a value from any replica. By default, VegaDB's client " +
+			"asks for the latest value.",
 		Question: "What does Ben see?",
 		Options:  []string{"eggs: 12", "eggs: 13", "an error"},
 		Answer:   "eggs: 12",
 		Corner:   "When it reads its log, a node",
 		Rows:     []string{"compares **checksums**", "does not check"},
 		Tags:     []Tag{Product, Unsafe},
-		Cols:     []string{"Ben takes any copy", "Ben wants the latest"},
+		Cols:     []string{"Ben reads any replica", "Ben wants the latest"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "list",
 			Words: map[string]lab.Verb{
@@ -49,27 +49,30 @@ func damage() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"eggs: 12", true, "right", "good", "12. Node 2 does not even start.",
-					"The **checksum** of that part of the log does not fit. Node 2 reports the file and the " +
-						"position, and stops. The two other nodes continue, and Ben's app asks one of them."},
-				{"eggs: 12", true, "right", "good", "12. Node 2 does not even start.",
-					"Two of three nodes are a majority. They continue, and there is time to repair node 2."},
+				{"eggs: 12", true, "right", "good", "12. Node 2 fails to start.",
+					"The **checksum** for that part of the log does not match. Node 2 reports the file and " +
+						"the position, and stops. The other two nodes keep running, and Ben's app " +
+						"asks one of them."},
+				{"eggs: 12", true, "right", "good", "12. Node 2 fails to start.",
+					"The other two nodes form a majority and keep running, which leaves time to repair node 2."},
 			}, {
-				{"eggs: 13", false, "wrong", "bad", "13. And nobody notices.", "Node 2 did not check " +
-					"what it read. From now on, two people can see different numbers in the same list."},
-				{"eggs: 12", false, "for now", "bad", "12, for now.", "The leader answered, and its copy is right. " +
-					"But the copies differ. If node 2 becomes the leader one day, the list says 13."},
+				{"eggs: 13", false, "wrong", "bad", "13, and nobody notices.",
+					"Node 2 did not verify the data that it read from disk. From now on, two people can " +
+						"see different numbers in the same list."},
+				{"eggs: 12", false, "for now", "bad", "12, for now.", "The leader served the read, and its " +
+					"copy is correct. However, the copies differ, so the list will say 13 if node 2 ever " +
+					"becomes the leader."},
 			},
 		},
-		Moral: "Disks return wrong data, rarely, and without an error. " +
-			"A **checksum** is a few bytes that fit only the right data. It cannot repair anything. " +
-			"But a node that **knows** about the damage can stop, and the other copies are still right.",
+		Moral: "Disks occasionally return corrupt data without reporting an error. A **checksum** is a " +
+			"short value, computed from the data, that reveals such corruption. It cannot repair anything, " +
+			"but a node that **detects** corruption can stop, and the other replicas are still intact.",
 		Code: []Source{
-			{"internal/storage/wal/format.go", "verifyBatch", "compares the checksums of the log"},
-			{"internal/cluster/raftgroup/damage.go", "Damage", "decides what a damaged replica may still do"},
+			{"internal/storage/wal/format.go", "verifyBatch", "verifies the log's checksums"},
+			{"internal/cluster/raftgroup/damage.go", "Damage", "determines what a corrupt replica may still do"},
 		},
 		Read: []Link{
-			{"When a disk is damaged", "docs/repair.md"},
+			{"Repairing a corrupt replica", "docs/repair.md"},
 			{"Protocol-aware recovery for consensus-based storage (Alagappan et al., 2018)",
 				"https://www.usenix.org/conference/fast18/presentation/alagappan"},
 		},

@@ -11,7 +11,7 @@ func notes() lab.Order {
 	return lab.Order{
 		Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "notes", Nothing: "0", Measure: "wait",
 		Words: map[string]lab.Verb{
-			"incr notes": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after the other."},
+			"incr notes": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after another."},
 		},
 		Scenario: &world.Scenario{
 			EndMs:   8000, // leaves time for several failed elections
@@ -23,21 +23,21 @@ func notes() lab.Order {
 func elections() *Experiment {
 	return &Experiment{
 		Number: 6, Slug: "06-elections", Topic: "Elections and terms",
-		Title: "One node was away for a moment. Who suffers?",
-		Hello: "Three nodes keep Ana's notes. She writes one after the other, " +
-			"and each is saved in a few thousandths of a second.",
-		Intro: "**Node 2 is cut off.** The two others are a majority and go on without it. " +
-			"After two seconds it is back, and Ana is still writing. " +
-			"All the time, node 2 has heard no leader, and has tried to become one.",
-		Suppose: "Suppose that a node starts an election as soon as it hears no leader. " +
-			"VegaDB has a safeguard here, and it is turned off for this run.",
+		Title: "A node briefly disconnects. Who is affected?",
+		Hello: "Three nodes store Ana's notes. She writes one note after another, and each is saved within " +
+			"a few milliseconds.",
+		Intro: "**Node 2 is isolated.** The other two nodes form a majority and continue without it. " +
+			"Because node 2 no longer hears from a leader, it keeps trying to become the leader itself. " +
+			"After two seconds it reconnects, while Ana is still writing.",
+		Suppose: "Suppose that a node starts an election as soon as it stops hearing from the leader. " +
+			"VegaDB has a safeguard against this, which is turned off for this run.",
 		Question: "Who notices that node 2 is back?",
 		Options:  []string{"nobody", "only node 2", "Ana, too"},
 		Answer:   "Ana, too",
-		Corner:   "A node that hears no leader",
-		Rows:     []string{"starts an election", "asks first whether it could win (**pre-vote**)"},
+		Corner:   "A node that loses its leader",
+		Rows:     []string{"starts an election", "first checks whether it could win (**pre-vote**)"},
 		Tags:     []Tag{Unsafe, Product},
-		Cols:     []string{"away for 2 s", "away for 0.3 s"},
+		Cols:     []string{"isolated for 2 s", "isolated for 0.3 s"},
 		Run:      notes(),
 		Turn: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"no-pre-vote", ""}[row]
@@ -48,27 +48,30 @@ func elections() *Experiment {
 		Findings: [][]Finding{
 			{
 				{"> 0.5 s", true, "wait", "bad", "Ana has to wait for an election.",
-					"Alone, node 2 had started a new **term**. When the leader heard of " +
-						"the newer term, it had to stop leading, though nothing was wrong with it."},
+					"While it was isolated, node 2 started a new **term**. When the leader saw the newer " +
+						"term, it had to step down, even though it was healthy."},
 				{"instantly", true, "no wait", "good", "Nobody notices.",
-					"A node waits for half a second or more before it starts an election. It was back before that."},
+					"A node waits at least half a second before it starts an election. Node 2 reconnected " +
+						"before that time was up."},
 			}, {
 				{"instantly", true, "no wait", "good", "Nobody notices.",
-					"Node 2 asked “would you vote for me?”, and nobody answered. So it started " +
-						"no new term, and came back as a follower that has missed something."},
-				{"instantly", true, "no wait", "good", "Nobody notices.", "It was back before it asked anybody."},
+					"Node 2 asked “would you vote for me?” and received no reply. It therefore stayed in " +
+						"its term, and rejoined as a follower that only had to catch up."},
+				{"instantly", true, "no wait", "good", "Nobody notices.",
+					"Node 2 reconnected before it had asked for any votes."},
 			},
 		},
-		Moral: "A **term** is a number that only grows, " +
-			"and a leader that hears of a newer one steps down: " +
-			"that keeps an old leader from doing harm. But one node that was cut off can then " +
-			"stop a good leader. **Pre-vote** prevents this with one additional question.",
+		Moral: "A **term** is a number that only increases. A leader steps down when it sees a newer term, " +
+			"which prevents an outdated leader from doing harm. The drawback is that one previously " +
+			"isolated node can depose a healthy leader. **Pre-vote** prevents this with one extra " +
+			"round of messages.",
 		Code: []Source{
-			{"internal/cluster/raftgroup/host.go", "Host.raftConfig", "turns pre-vote on"},
-			{"internal/cluster/raftgroup/receive.go", "replica.acceptable", "refuses a vote while a leader is heard"},
+			{"internal/cluster/raftgroup/host.go", "Host.raftConfig", "enables pre-vote"},
+			{"internal/cluster/raftgroup/receive.go", "replica.acceptable",
+				"rejects vote requests while the node is in contact with a leader"},
 		},
 		Read: []Link{
-			{"How a cluster elects its leaders", "docs/cluster.md"},
+			{"Leader election", "docs/cluster.md"},
 			{"Raft, section 9.6 of the dissertation: pre-vote", "https://github.com/ongardie/dissertation"},
 		},
 	}
@@ -77,17 +80,18 @@ func elections() *Experiment {
 func halfPartition() *Experiment {
 	return &Experiment{
 		Number: 7, Slug: "07-partial-partition", Topic: "Partial partitions",
-		Title: "A hears B, B hears C, but A does not hear C.",
-		Hello: "Three nodes keep Ana's notes. Node 1 is the **leader**.",
-		Intro: "One cable breaks: **node 1 and node 2 do not hear each other any more**. Node 3 still hears both. " +
-			"Node 2 hears no leader, and thinks that there is none. After two seconds the cable is repaired.",
-		Suppose: "Suppose that a node starts an election as soon as it hears no leader. " +
-			"VegaDB has a safeguard here, and it is turned off for this run.",
-		Question: "Who leads while the cable is broken?",
+		Title: "A can reach B, and B can reach C, but A cannot reach C.",
+		Hello: "Three nodes store Ana's notes. Node 1 is the **leader**.",
+		Intro: "A cable breaks, so **nodes 1 and 2 can no longer reach each other**. Node 3 can still " +
+			"reach both. Node 2 stops hearing from the leader and concludes that there is none. After two " +
+			"seconds, the cable is repaired.",
+		Suppose: "Suppose that a node starts an election as soon as it stops hearing from the leader. " +
+			"VegaDB has a safeguard against this, which is turned off for this run.",
+		Question: "Which node is the leader while the cable is broken?",
 		Options:  []string{"node 1", "node 2", "nobody", "they take turns"},
 		Answer:   "node 1",
-		Corner:   "A node that hears no leader",
-		Rows:     []string{"starts an election", "asks first whether it could win (**pre-vote**)"},
+		Corner:   "A node that loses its leader",
+		Rows:     []string{"starts an election", "first checks whether it could win (**pre-vote**)"},
 		Tags:     []Tag{Unsafe, Product},
 		Cols:     []string{"cable to the leader", "cable between followers"},
 		Run:      notes(),
@@ -101,27 +105,30 @@ func halfPartition() *Experiment {
 			{
 				{"> 0.5 s", true, "wait", "bad",
 					"Node 1, until the cable is repaired. Then Ana has to wait.",
-					"Node 3 still heard its leader, and gave node 2 no vote. But node 2 had counted " +
-						"its **term** up, and with the repaired cable the leader heard of it."},
-				{"instantly", true, "no wait", "good", "Node 1, all the time.",
-					"Followers do not talk to each other. Neither of them has noticed anything."},
+					"Node 3 was still in contact with the leader, so it did not vote for node 2. But node " +
+						"2 kept counting its **term** up, and the leader saw the higher term once the " +
+						"cable was repaired."},
+				{"instantly", true, "no wait", "good", "Node 1, the whole time.",
+					"Followers do not talk to each other, so neither of them notices the broken cable."},
 			}, {
-				{"instantly", true, "no wait", "good", "Node 1, all the time.",
-					"Node 2 asked node 3: “would you vote for me?” " +
-						"Node 3 still heard its leader, and ignored the question."},
-				{"instantly", true, "no wait", "good", "Node 1, all the time.",
-					"Followers do not talk to each other. Neither of them has noticed anything."},
+				{"instantly", true, "no wait", "good", "Node 1, the whole time.",
+					"Node 2 asked node 3, “would you vote for me?” Node 3 was still in contact with the " +
+						"leader, and ignored the question."},
+				{"instantly", true, "no wait", "good", "Node 1, the whole time.",
+					"Followers do not talk to each other, so neither of them notices the broken cable."},
 			},
 		},
-		Moral: "“Is the leader there?” has no single answer: node 2 says no, node 3 says yes, " +
-			"and both are right. Partial failures of a network have stopped real clusters for hours. " +
-			"Two rules help: ask before you start an election, and do not vote against a leader that you hear.",
+		Moral: "Nodes can disagree about whether the leader is up. Here, it is unreachable for node 2 and " +
+			"reachable for node 3. Partial network failures like this one have taken real clusters down " +
+			"for hours. Two rules help: check that you could win before you start an election, and do not " +
+			"vote against a leader that you can still reach.",
 		Code: []Source{
-			{"internal/cluster/raftgroup/host.go", "Host.raftConfig", "turns pre-vote on"},
-			{"internal/cluster/raftgroup/receive.go", "replica.acceptable", "refuses a vote while a leader is heard"},
+			{"internal/cluster/raftgroup/host.go", "Host.raftConfig", "enables pre-vote"},
+			{"internal/cluster/raftgroup/receive.go", "replica.acceptable",
+				"rejects vote requests while the node is in contact with a leader"},
 		},
 		Read: []Link{
-			{"How a cluster elects its leaders", "docs/cluster.md"},
+			{"Leader election", "docs/cluster.md"},
 			{"Toward a generic fault tolerance technique for partial network partitioning (Alfatafta et al., 2020)",
 				"https://www.usenix.org/conference/osdi20/presentation/alfatafta"},
 		},

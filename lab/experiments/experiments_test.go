@@ -25,23 +25,23 @@ func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 	}
 	for i, e := range All() {
 		if e.Number != i+1 {
-			t.Fatalf("experiment %d is at place %d", e.Number, i+1)
+			t.Fatalf("experiment %d is at position %d in All()", e.Number, i+1)
 		}
 		for _, s := range e.Code {
 			name := s.Func[strings.LastIndex(s.Func, ".")+1:]
 			if !has(s.File, " "+name+"(") && !has(s.File, ") "+name+"(") && !has(s.File, "type "+name+" ") && !has(s.File, "\t"+name+" ") {
-				t.Errorf("experiment %d: %s has no %s", e.Number, s.File, s.Func)
+				t.Errorf("experiment %d: %s does not declare %s", e.Number, s.File, s.Func)
 			}
 		}
 		for _, l := range e.Read {
 			page, _, _ := strings.Cut(l.To, "#")
 			if !strings.Contains(page, "://") && !has(page, "") {
-				t.Errorf("experiment %d: there is no %s", e.Number, page)
+				t.Errorf("experiment %d: linked page %s does not exist", e.Number, page)
 			}
 		}
 		for _, name := range e.Paper().Mutants {
 			if !has("sim/mutants/patches/"+name+".patch", "") {
-				t.Errorf("experiment %d: there is no mutant %s", e.Number, name)
+				t.Errorf("experiment %d: mutant %s does not exist", e.Number, name)
 			}
 		}
 	}
@@ -52,10 +52,10 @@ func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 	for _, e := range All() {
 		if !slices.Contains(e.Options, e.Answer) {
-			t.Errorf("experiment %d: the answer %q is no option", e.Number, e.Answer)
+			t.Errorf("experiment %d: answer %q is not among the options", e.Number, e.Answer)
 		}
 		if e.Tags != nil && (len(e.Tags) != len(e.Rows) || !slices.Contains(e.Tags, Product)) {
-			t.Fatalf("experiment %d: the tags are %q", e.Number, e.Tags)
+			t.Fatalf("experiment %d: tags = %q, want one per row, including Product", e.Number, e.Tags)
 		}
 		for row := range e.Rows {
 			tag := Product
@@ -64,11 +64,12 @@ func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 				tag = e.Tags[row]
 			}
 			if (o.Bug != "") != (tag == Unsafe) || (tag == Product && o.Fsync != "" && o.Fsync != "always") {
-				t.Errorf("experiment %d: row %d has the tag %q, the bug %q and fsync %q",
+				t.Errorf("experiment %d: row %d is tagged %q, which does not match its bug %q and fsync policy %q",
 					e.Number, row, tag, o.Bug, o.Fsync)
 			}
 			if row == 0 && tag != Product && !strings.HasPrefix(e.Suppose, "Suppose") {
-				t.Errorf("experiment %d does not say that its first run is %q", e.Number, tag)
+				t.Errorf("experiment %d: the first row is tagged %q, but the Suppose text does not explain it",
+					e.Number, tag)
 			}
 		}
 	}
@@ -83,7 +84,7 @@ func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 		t.Run(e.Slug, func(t *testing.T) {
 			r := recorded[e.Slug]
 			if !reflect.DeepEqual(r.Order, e.Order(0, 0)) {
-				t.Fatal("the recording is of another order: run `go -C test/browser run ./learn`")
+				t.Fatal("the recording was made from a different order; run `go -C test/browser run ./learn`")
 			}
 			checkCell(t, e, 0, 0, run{r.Story, r.Order})
 			want, err := e.Page(r.Story)
@@ -91,7 +92,8 @@ func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 				t.Fatal(err)
 			}
 			if page, err := os.ReadFile(filepath.Join(root, "lab/lessons", e.Slug+".md")); string(page) != want {
-				t.Errorf("the page in lab/lessons differs (%v): run `go -C test/browser run ./learn`", err)
+				t.Errorf("the page in lab/lessons is out of date (read error: %v); run `go -C "+
+					"test/browser run ./learn`", err)
 			}
 		})
 	}

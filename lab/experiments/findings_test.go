@@ -56,48 +56,48 @@ func asksNode2InVain(r run) bool {
 var findings = map[int]claims{
 	1: {
 		"two of three nodes had the note on disk": func(r run) bool { return onDisks(r) >= 2 },
-		"Two of three had it":                     func(r run) bool { return onDisks(r) == 2 },
-		"One of them leads now":                   func(r run) bool { return r.logs(r.leader(end), milk, 60) },
-		"The old leader is back as a follower":    func(r run) bool { return r.card(1, end).Role == "follower" },
+		"Two of three nodes had it":               func(r run) bool { return onDisks(r) == 2 },
+		"is now the leader":                       func(r run) bool { return r.logs(r.leader(end), milk, 60) },
+		"The old leader rejoins as a follower":    func(r run) bool { return r.card(1, end).Role == "follower" },
 		"finds the note in its own log":           func(r run) bool { return r.logs(1, milk, 2000) },
-		"Node 3 had not seen the note, and so it could not win": func(r run) bool {
+		"Node 3 had not seen the note, so it could not win": func(r run) bool {
 			return !r.logs(3, milk, 60) && !r.marked(3, "leads", always)
 		},
-		"The third copy is made later": func(r run) bool { return !r.logs(3, milk, 60) && r.logs(3, milk, end) },
-		"on one disk only":             func(r run) bool { return len(r.marks(anyone, "disk", always)) == 1 },
-		"it showed **unknown**":        unknown,
+		"The third node catches up": func(r run) bool { return !r.logs(3, milk, 60) && r.logs(3, milk, end) },
+		"on only one disk":          func(r run) bool { return len(r.marks(anyone, "disk", always)) == 1 },
+		"outcome as **unknown**":    unknown,
 		"in the old leader's log, but never **committed**": func(r run) bool {
 			return r.logs(1, milk, 60) && !r.marked(anyone, "commit", always)
 		},
-		"the old one is made the same": func(r run) bool { return len(r.card(1, end).Log) == 0 },
+		"overwritten to match": func(r run) bool { return len(r.card(1, end).Log) == 0 },
 	},
 	2: {
-		"instantly":            isInstant,
-		"It shows what it has": func(r run) bool { return r.arrived(2, ben, r.card(2, end).Value, since(400)) },
-		"was told “done”":      func(r run) bool { return r.told(ana, "done", r.marks(ana, "reply", always)[0].At) },
+		"instantly":         isInstant,
+		"value that it has": func(r run) bool { return r.arrived(2, ben, r.card(2, end).Value, since(400)) },
+		"was told “done”":   func(r run) bool { return r.told(ana, "done", r.marks(ana, "reply", always)[0].At) },
 		"Node 2 last heard from the leader 0.3 seconds ago": func(r run) bool {
 			return !r.arrived(1, 2, "", since(100)) && asksNode2InVain(r)
 		},
-		"Ben has never seen “away”":            func(r run) bool { return !r.answered("Ben", "get", "away") },
-		"Node 2 is behind that and does not":   asksNode2InVain,
-		"without a question":                   func(r run) bool { return !asksMajority(r) },
-		"Only the leader can know it":          func(r run) bool { return r.arrived(1, ben, "away", always) },
-		"leader asks a majority first":         asksMajority,
-		"price is one more trip between nodes": asksMajority,
+		"Ben has never seen “away”":         func(r run) bool { return !r.answered("Ben", "get", "away") },
+		"has not reached that position":     asksNode2InVain,
+		"without a question":                func(r run) bool { return !asksMajority(r) },
+		"Only the leader can be sure":       func(r run) bool { return r.arrived(1, ben, "away", always) },
+		"leader asks a majority first":      asksMajority,
+		"an extra round trip between nodes": asksMajority,
 	},
 	3: {
-		"all three had it in memory": func(r run) bool {
+		"all three had it only in memory": func(r run) bool {
 			return len(r.marks(anyone, "entry", until(1100))) == 3 && !r.marked(anyone, "disk", always)
 		},
-		"Still gone":                gone,
-		"Gone":                      gone,
-		"the note was on the disks": func(r run) bool { return len(r.marks(anyone, "disk", until(3100))) >= 2 },
-		"after two disks had":       func(r run) bool { return onDisks(r) >= 2 },
-		"“done” means on disk":      func(r run) bool { return onDisks(r) >= 2 },
+		"Still gone":                 gone,
+		"Gone":                       gone,
+		"the note was on disk":       func(r run) bool { return len(r.marks(anyone, "disk", until(3100))) >= 2 },
+		"after two disks had":        func(r run) bool { return onDisks(r) >= 2 },
+		"the note is stored durably": func(r run) bool { return onDisks(r) >= 2 },
 	},
 	4: {
-		"Node 1 gives no price": func(r run) bool { return !r.arrived(1, ben, "10", since(100)) },
-		"and nobody answered": func(r run) bool {
+		"Node 1 returns no price": func(r run) bool { return !r.arrived(1, ben, "10", since(100)) },
+		"and nobody replied": func(r run) bool {
 			return asksMajority(r) && !r.arrived(anyone, 1, "yes", since(100))
 		},
 		"the new leader": func(r run) bool {
@@ -105,32 +105,32 @@ var findings = map[int]claims{
 		},
 		"after a long wait":     afterTimeout,
 		"had changed the price": func(r run) bool { return r.marked(ben, "reply", period{100, 2400}) },
-		"The lease had run out": func(r run) bool { return !isInstant(r) && !r.arrived(1, ben, "10", since(100)) },
+		"The lease had expired": func(r run) bool { return !isInstant(r) && !r.arrived(1, ben, "10", since(100)) },
 		"does not have to ask":  isInstant,
-		"Ana had been told that the price is 12": func(r run) bool {
+		"Ana had already been told that the price is 12": func(r run) bool {
 			return r.marked(ana, "reply", period{2400, 2500}) && r.lastRead().Old
 		},
 	},
 	5: {
-		"One tap, two likes":              func(r run) bool { return len(r.marks(1, "value", always)) == 2 },
+		"One tap produces two likes":      func(r run) bool { return len(r.marks(1, "value", always)) == 2 },
 		"The first request never arrived": func(r run) bool { return r.lost(ana, 1, "+1 #1", always) },
 		"carries the same number":         func(r run) bool { return len(r.arrows(ana, 1, "+1 #1", always)) == 2 },
 		"changes nothing":                 func(r run) bool { return r.marked(1, "same", always) },
 		"The number was new":              func(r run) bool { return !r.marked(1, "same", always) },
-		"can only say: **unknown**":       unknown,
+		"outcome as **unknown**":          unknown,
 	},
 	6: {
-		"Ana has to wait":          func(r run) bool { return r.longestMs() > 500 },
-		"node 2 had started a new": func(r run) bool { return r.card(2, 2099).Term > r.card(1, 2099).Term },
-		"it had to stop leading":   func(r run) bool { return r.leads(1, until(2099)) && !r.leads(1, always) },
-		"Nobody notices":           undisturbed,
-		"It was back before": func(r run) bool {
+		"Ana has to wait":      func(r run) bool { return r.longestMs() > 500 },
+		"node 2 started a new": func(r run) bool { return r.card(2, 2099).Term > r.card(1, 2099).Term },
+		"it had to step down":  func(r run) bool { return r.leads(1, until(2099)) && !r.leads(1, always) },
+		"Nobody notices":       undisturbed,
+		"reconnected before": func(r run) bool {
 			return !r.sent(2, anyone, preVote, always) && r.card(2, end).Term == r.card(2, 0).Term
 		},
-		"and nobody answered": func(r run) bool {
+		"and received no reply": func(r run) bool {
 			return r.sent(2, anyone, preVote, always) && !r.sent(anyone, 2, "yes", always)
 		},
-		"no new term, and came back as a follower": func(r run) bool {
+		"stayed in its term, and rejoined as a follower": func(r run) bool {
 			return r.card(2, end).Term == r.card(2, 0).Term && r.card(2, end).Role == "follower"
 		},
 	},
@@ -138,10 +138,10 @@ var findings = map[int]claims{
 		"Node 1, until the cable is repaired": func(r run) bool {
 			return r.leads(1, until(2099)) && !r.leads(1, always)
 		},
-		"Then Ana has to wait": func(r run) bool { return r.longestMs() > 500 },
-		"gave node 2 no vote":  func(r run) bool { return !r.sent(3, 2, "yes", until(2100)) },
-		"its **term** up":      func(r run) bool { return r.card(2, 2099).Term > r.card(1, 2099).Term },
-		"Node 1, all the time": undisturbed,
+		"Then Ana has to wait":   func(r run) bool { return r.longestMs() > 500 },
+		"not vote for node 2":    func(r run) bool { return !r.sent(3, 2, "yes", until(2100)) },
+		"its **term** up":        func(r run) bool { return r.card(2, 2099).Term > r.card(1, 2099).Term },
+		"Node 1, the whole time": undisturbed,
 		"Followers do not talk to each other": func(r run) bool {
 			return !r.sent(2, 3, "", always) && !r.sent(3, 2, "", always)
 		},
@@ -149,21 +149,21 @@ var findings = map[int]claims{
 		"and ignored the question": func(r run) bool { return !r.sent(3, 2, "", until(2100)) },
 	},
 	8: {
-		"said “done” ten times": func(r run) bool {
+		"replied “done” ten times": func(r run) bool {
 			return r.marked(ana, "reply", period{1500, 1700}) && r.card(4, 2000).Value == "13"
 		},
-		"chose a leader of their own": func(r run) bool {
+		"elected their own leader": func(r run) bool {
 			return r.marked(2, "leads", period{1100, 3500}) || r.marked(3, "leads", period{1100, 3500})
 		},
-		"one of nodes 2 and 4 noticed": func(r run) bool {
+		"either node 2 or node 4 detected": func(r run) bool {
 			return r.marked(2, "down", always) || r.marked(4, "down", always)
 		},
 		"The ten notes are still on node 4": func(r run) bool {
 			return r.card(4, end).Value == "13" && r.card(4, end).Role != "leader"
 		},
-		"without a common node": func(r run) bool { return strings.Contains(r.Verdict.Broken[0], "in common") },
-		"Ana had to wait":       func(r run) bool { return r.longestMs() > 1000 },
-		"not say “done”": func(r run) bool {
+		"no node in common": func(r run) bool { return strings.Contains(r.Verdict.Broken[0], "in common") },
+		"Ana had to wait":   func(r run) bool { return r.longestMs() > 1000 },
+		"not reply “done”": func(r run) bool {
 			return r.card(4, 3500).Value == "3" && r.card(2, 3500).Value == "3"
 		},
 		"nobody had to wait": func(r run) bool { return r.longestMs() < 100 },
@@ -176,13 +176,13 @@ var findings = map[int]claims{
 		"long enough for a snapshot":        func(r run) bool { return !noSnapshot(r) },
 	},
 	10: {
-		"Node 2 does not even start": func(r run) bool {
+		"Node 2 fails to start": func(r run) bool {
 			return r.leads(1, always) && r.card(2, end).Role == "down"
 		},
-		"Ben's app asks one of them":        func(r run) bool { return !r.arrived(2, ben, "", always) },
-		"two people can see different":      func(r run) bool { return r.card(2, end).Value != r.card(1, end).Value },
-		"The leader answered, and its copy": func(r run) bool { return r.arrived(1, ben, "eggs: 12", always) },
-		"the copies differ":                 func(r run) bool { return r.card(2, end).Value == "eggs: 13" },
+		"Ben's app asks one of them":   func(r run) bool { return !r.arrived(2, ben, "", always) },
+		"two people can see different": func(r run) bool { return r.card(2, end).Value != r.card(1, end).Value },
+		"The leader served the read":   func(r run) bool { return r.arrived(1, ben, "eggs: 12", always) },
+		"the copies differ":            func(r run) bool { return r.card(2, end).Value == "eggs: 13" },
 	},
 	11: {
 		"to the new node":                     onlyToNew,
@@ -196,8 +196,8 @@ var findings = map[int]claims{
 		"needs only two. The other six": func(r run) bool { return len(r.arrows(anyone, 5, "", always)) == 2 },
 	},
 	12: {
-		"he had the lock": func(r run) bool { return r.answered("Ben", "lock", "done") },
-		"executed both changes": func(r run) bool {
+		"he held the lock": func(r run) bool { return r.answered("Ben", "lock", "done") },
+		"executed both writes": func(r run) bool {
 			return r.answered("Ben", "put", "done") && r.answered("Ana", "put", "done")
 		},
 		"Ben did not get the lock": func(r run) bool { return r.answered("Ben", "lock", "refused") },
@@ -205,14 +205,14 @@ var findings = map[int]claims{
 		"app is told “refused”":    func(r run) bool { return r.answered("Ana", "swap", "refused") },
 	},
 	13: {
-		"ne partition had carried out its half": func(r run) bool { return r.card(2, 35).Value == "70" && r.locked(3, 35) },
-		"must have voted yes":                   bothVoted,
-		"Both partitions had voted yes":         bothVoted,
-		"Until then, checking stays locked": func(r run) bool {
+		"ne partition had applied its half": func(r run) bool { return r.card(2, 35).Value == "70" && r.locked(3, 35) },
+		"must have voted yes":               bothVoted,
+		"Both partitions had voted yes":     bothVoted,
+		"the checking account stays locked": func(r run) bool {
 			return r.locked(3, 35) && !r.marked(3, "value", until(300)) && !r.locked(3, end)
 		},
 		"Node 3 had never seen the transfer": func(r run) bool { return !r.arrived(anyone, 3, "PREPARE", always) },
-		"nobody can have been told":          unknown,
+		"cannot have been told":              unknown,
 		"Ana was told “done”":                func(r run) bool { return r.answered("Ana", "transfer", "done") },
 	},
 }
@@ -255,12 +255,12 @@ func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
 	const least, most = 4, 22
 	want := e.Findings[row][col]
 	if !want.Fits(r.Found) || r.Verdict.Legal != want.Legal || len(r.Steps) < least || len(r.Steps) > most {
-		t.Errorf("%q, %+v in %d sentences; the text is for %q, legal: %v in %d to %d",
+		t.Errorf("got result %q and verdict %+v in %d steps; want %q and legal = %v in %d to %d steps",
 			r.Found, r.Verdict, len(r.Steps), want.Found, want.Legal, least, most)
 	}
 	for _, words := range claimsOf(e, want) {
 		if !findings[e.Number][words](r) {
-			t.Errorf("the finding says %q, and the run does not show it", words)
+			t.Errorf("the finding claims %q, but the run does not support it", words)
 		}
 	}
 	answer := r.Found
@@ -268,12 +268,12 @@ func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
 		answer = derive(r)
 	}
 	if row+col == 0 && answer != e.Answer {
-		t.Errorf("the run answers the question with %q, the page calls %q right", answer, e.Answer)
+		t.Errorf("the run's answer to the question is %q, but the page marks %q as correct", answer, e.Answer)
 	}
 	checkSentences(t, r)
 	checkPicture(t, r)
 	if t.Failed() || testing.Verbose() {
-		t.Logf("the story of seed %d:", r.order.Seed)
+		t.Logf("story for seed %d:", r.order.Seed)
 		for _, st := range r.Steps {
 			t.Logf("%9.3f %-4s %s [%s]", st.At, st.Tone, st.Text, st.Code)
 		}
@@ -288,13 +288,13 @@ func TestFindings_EachHasAClaimAndEachClaimIsMade(t *testing.T) {
 		for _, f := range slices.Concat(e.Findings...) {
 			words := claimsOf(e, f)
 			if len(words) == 0 {
-				t.Errorf("experiment %d: nothing checks %q", e.Number, fmt.Sprint(f.Title, " ", f.Text))
+				t.Errorf("experiment %d: no claim matches the finding %q", e.Number, fmt.Sprint(f.Title, " ", f.Text))
 			}
 			made = append(made, words...)
 		}
 		for words := range findings[e.Number] {
 			if !slices.Contains(made, words) {
-				t.Errorf("experiment %d: no finding says %q", e.Number, words)
+				t.Errorf("experiment %d: no finding contains the claim %q", e.Number, words)
 			}
 		}
 	}

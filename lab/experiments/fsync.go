@@ -9,18 +9,17 @@ func fsync() *Experiment {
 	return &Experiment{
 		Number: 3, Slug: "03-fsync", Topic: "Durability and fsync",
 		Title: "“Saved”, and then the lights go out.",
-		Hello: "Three nodes in one house keep Ana's notes. Node 1 is the **leader**.",
-		Intro: "Ana saves a note, and is told “done”. Then **the power of the whole house fails**: " +
-			"all three nodes go out at the same moment. " +
-			"When the lights are on again, Ana opens her notes.",
-		Suppose: "Suppose that the nodes say “done” as soon as two of them have a note in **memory**. " +
-			"By default, VegaDB waits for the disks.",
+		Hello: "Three nodes in the same building store Ana's notes. Node 1 is the **leader**.",
+		Intro: "Ana saves a note and is told “done”. Then **the whole building loses power**, and all " +
+			"three nodes go down at the same moment. When the power returns, Ana opens her notes.",
+		Suppose: "Suppose that the cluster replies “done” as soon as two nodes have a note in **memory**. " +
+			"By default, VegaDB waits until the note is on disk.",
 		Question: "Is the note there?",
 		Options:  []string{"yes", "no"},
 		Answer:   "no",
 		Corner:   "Nodes write to disk",
 		Rows: []string{
-			"when the system decides (`never`)", "once a second (`everysec`)", "before they answer (`always`)",
+			"when the system decides (`never`)", "once a second (`everysec`)", "before they reply (`always`)",
 		},
 		Tags: []Tag{Choice, Choice, Product},
 		Cols: []string{"power fails immediately", "2 s later"},
@@ -42,30 +41,34 @@ func fsync() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"no note", false, "lost", "bad", "Gone, after “done”.",
-					"All three nodes had the note, and all three had it in memory."},
+				{"no note", false, "lost", "bad", "Gone, even though Ana was told “done”.",
+					"The note had reached every node, but all three had it only in memory."},
 				{"no note", false, "lost", "bad", "Still gone.",
-					"The operating system decides when it writes to the disk. That can be half a minute later."},
+					"The operating system decides when to write to disk, and it may wait as long as half a minute."},
 			}, {
-				{"no note", false, "lost", "bad", "Gone: it was the wrong second.",
-					"Once a second the log goes to disk. What came after the last time is lost."},
-				{"milk", true, "there", "good", "There.", "The second had passed, and the note was on the disks."},
+				{"no note", false, "lost", "bad", "Gone. The power failed before the next fsync.",
+					"The log is synced to disk once a second. Anything written since the last sync is lost."},
+				{"milk", true, "there", "good", "There.", "The log had been synced by then, so the " +
+					"note was on disk."},
 			}, {
 				{"milk", true, "there", "good", "There.",
-					"“Done” came a little later: after two disks had the note. Then a power cut does no harm."},
+					"Ana was told “done” slightly later, after two disks had the note. From then on, a " +
+						"power failure cannot lose it."},
 				{"milk", true, "there", "good", "There.",
-					"It does not matter when the power fails: “done” means on disk."},
+					"It does not matter when the power fails, because “done” means that the note is stored durably."},
 			},
 		},
-		Moral: "Without power, memory is empty. `fsync` waits until the disk has the data, " +
-			"and that takes time: a fraction of a millisecond here, much more on a slow disk. Copies on other " +
-			"machines help when **one** of them fails, not when all fail together. You choose with `--fsync`.",
+		Moral: "Data in memory is lost when the power fails. `fsync` waits until the data is on disk, " +
+			"which takes a fraction of a millisecond here, and much longer on a slow disk. Replication " +
+			"protects you when **one** machine fails, but not when all of them fail together. You choose " +
+			"the policy with `--fsync`.",
 		Code: []Source{
-			{"internal/storage/wal/sync.go", "Log.syncSegment", "asks the disk to keep what was written"},
-			{"internal/cluster/raftgroup/persist.go", "Host.respond", "tells others only what is durable"},
+			{"internal/storage/wal/sync.go", "Log.syncSegment", "syncs the log to disk"},
+			{"internal/cluster/raftgroup/persist.go", "Host.respond", "acknowledges entries only once " +
+				"they are durable"},
 		},
 		Read: []Link{
-			{"What each policy promises", "docs/cluster.md#guarantees"},
+			{"The guarantees of each fsync policy", "docs/cluster.md#guarantees"},
 			{"All file systems are not created equal (Pillai et al., 2014)",
 				"https://www.usenix.org/conference/osdi14/technical-sessions/presentation/pillai"},
 		},

@@ -8,17 +8,17 @@ import (
 func locks() *Experiment {
 	return &Experiment{
 		Number: 12, Slug: "12-locks", Topic: "Locks and fencing",
-		Title: "My laptop slept. Do I still have the lock?",
-		Hello: "Ana and Ben edit one page. Before one of them edits, " +
-			"he or she takes a **lock**, so that nobody overwrites the other.",
-		Intro: "Ana takes the lock for 0.3 seconds, reads the page, and then **her " +
-			"laptop falls asleep**. The lock runs out, Ben takes it, and saves his text. " +
-			"Ana's laptop wakes up in the middle of its work, and saves her text.",
-		Question: "Whose text is on the page in the end?",
+		Title: "My laptop went to sleep. Do I still hold the lock?",
+		Hello: "Ana and Ben edit the same page. To avoid overwriting each other's work, they acquire a " +
+			"**lock** before editing.",
+		Intro: "Ana acquires the lock for 0.3 seconds and reads the page. Then **her laptop goes to " +
+			"sleep**. The lock expires, so Ben acquires it and saves his text. When Ana's laptop wakes up, " +
+			"her app continues where it left off and saves her text.",
+		Question: "Whose text ends up on the page?",
 		Options:  []string{"Ana's", "Ben's", "both"},
 		Answer:   "Ana's",
 		Corner:   "Ana's app saves",
-		Rows:     []string{"her text", "her text, if the page is as she read it"},
+		Rows:     []string{"her text", "her text, if the page is unchanged"},
 		Cols:     []string{"lock for 0.3 s", "lock for 3 s"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "page", Nothing: "empty", Brief: true,
@@ -27,8 +27,8 @@ func locks() *Experiment {
 					AtMs:  100,
 					ForMs: 590,
 					Text:  "asleep",
-					Sentence: "Ana closes her laptop, and **it falls asleep**. " +
-						"Her app stands still in the middle of its work, and does not know it.",
+					Sentence: "Ana closes her laptop, and **it goes to sleep**. Her app is suspended in " +
+						"the middle of its work, without being aware of it.",
 				},
 			},
 			Words: map[string]lab.Verb{
@@ -36,7 +36,8 @@ func locks() *Experiment {
 				"put page":  {Mark: "save", Message: "{value}", Sentence: "{who} saves the page: “{value}”."},
 				"swap page": {
 					Mark: "save", Message: "{value}, if…",
-					Sentence: "{who} saves the page, “{value}”, **if it is still as {who} read it**.",
+					Sentence: "{who} saves “{value}”, **provided that the page has not changed since " +
+						"{who} read it**.",
 				},
 				"get page": {Mark: "read", Message: "page?", Sentence: "{who} reads the page."},
 			},
@@ -60,29 +61,29 @@ func locks() *Experiment {
 		Findings: [][]Finding{
 			{
 				{"Ana's text", true, "Ben's is lost", "bad", "Ana's. Ben's text is lost.",
-					"Ben did everything right: he had the lock. Ana's app still believed that " +
-						"it had it. The cluster executed both changes, and broke no promise."},
-				{"Ana's text", true, "in order", "good", "Ana's, and nothing is lost.",
-					"Ben did not get the lock, and wrote nothing. But a longer lock does not solve " +
-						"the problem. After four seconds of sleep, the result is as bad as before."},
+					"Ben did nothing wrong, since he held the lock. But Ana's app still believed that the " +
+						"lock was hers. The cluster executed both writes without violating any guarantee."},
+				{"Ana's text", true, "no loss", "good", "Ana's, and nothing is lost.",
+					"Ben did not get the lock, so he wrote nothing. A longer lock does not solve the " +
+						"problem, though. If the laptop sleeps for four seconds, the result is as bad as before."},
 			}, {
-				{"Ben's text", true, "in order", "good", "Ben's. Ana's app is told “refused”.",
-					"The page was not as she had read it any more. " +
-						"Her app can show her Ben's text now, and ask what to do."},
-				{"Ana's text", true, "in order", "good", "Ana's, and nothing is lost.",
-					"Nobody else had changed the page. The condition does no harm where it is not needed."},
+				{"Ben's text", true, "no loss", "good", "Ben's. Ana's app is told “refused”.",
+					"The page had changed since Ana read it. Her app can now show her Ben's text and " +
+						"ask what to do."},
+				{"Ana's text", true, "no loss", "good", "Ana's, and nothing is lost.",
+					"Nobody else had changed the page, so the condition held and the write succeeded."},
 			},
 		},
-		Moral: "A lock with a time limit tells you that you **had** it, not that you have it: " +
-			"between your look at the clock and your change, there can be a pause of any length. " +
-			"So the **data** has to refuse what comes too late. Each entry in VegaDB has a version, " +
-			"and a change can name the version that it is for. That is called **fencing**, or optimistic locking.",
+		Moral: "A lock with a time limit proves only that you **held** it when you last checked, because " +
+			"there can be an arbitrarily long pause between the check and your write. The **store** itself " +
+			"must therefore reject writes that arrive too late. Every entry in VegaDB has a version, and a " +
+			"write can specify the version that it expects. This is called **fencing**, or optimistic locking.",
 		Code: []Source{
-			{"internal/command/op.go", "PutOp", "has the conditions under which a change is made"},
-			{"client/options.go", "IfVersion", "names the version, in Go"},
+			{"internal/command/op.go", "PutOp", "holds the conditions of a write"},
+			{"client/options.go", "IfVersion", "sets the expected version in the Go client"},
 		},
 		Read: []Link{
-			{"Conditions on writes", "docs/go-client.md"},
+			{"Conditional writes", "docs/go-client.md"},
 			{"How to do distributed locking (Kleppmann, 2016)",
 				"https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html"},
 		},

@@ -7,27 +7,28 @@ import (
 
 func membership() *Experiment {
 	return &Experiment{
-		Number: 8, Slug: "08-membership", Topic: "Changing the members",
-		Title: "One node is replaced. When does the new one count?",
-		Hello: "Nodes 1, 2 and 3 keep Ana's notes. Two of three decide. Node 4 is new, and holds nothing yet.",
-		Intro: "Node 3 is old. Ana's operator replaces it with **node 4**. Before, " +
-			"two of nodes 1, 2 and 3 decided. Afterwards, two of nodes 1, 2 and 4. " +
-			"In this very moment **the network splits**: nodes 1 and 4 hear each other, and so do " +
-			"nodes 2 and 3. Ana writes ten notes. Then node 1 fails, and the network is repaired.",
-		Suppose: "Suppose that the list of nodes changes **in one step**. " +
-			"VegaDB has a safeguard here, and it is turned off for this run.",
-		Question: "Ana had 3 notes before. What does she see?",
-		Options:  []string{"3 notes", "13 notes", "no answer"},
-		Answer:   "no answer",
+		Number: 8, Slug: "08-membership", Topic: "Membership changes",
+		Title: "A node is replaced. When can the new one vote?",
+		Hello: "Nodes 1, 2 and 3 store Ana's notes, and any two of them form a majority. Node 4 is new and " +
+			"has no data yet.",
+		Intro: "An operator replaces node 3 with **node 4**, so the members change from nodes 1, 2 and 3 " +
+			"to nodes 1, 2 and 4. At that very moment, **the network splits**, with nodes 1 and 4 on one " +
+			"side and nodes 2 and 3 on the other. Ana writes ten notes. Then node 1 fails, and the " +
+			"network is repaired.",
+		Suppose: "Suppose that the member list changes **in one step**. VegaDB has a safeguard against " +
+			"this, which is turned off for this run.",
+		Question: "Ana had 3 notes to begin with. What does she see?",
+		Options:  []string{"3 notes", "13 notes", "no reply"},
+		Answer:   "no reply",
 		Corner:   "The list of nodes changes",
 		Rows:     []string{"in one step", "in two steps"},
 		Tags:     []Tag{Unsafe, Product},
-		Cols:     []string{"the network splits", "the network holds"},
+		Cols:     []string{"the network splits", "the network stays up"},
 		Run: lab.Order{
 			Seed: 8, Nodes: 3, Spares: 1, People: []string{"Ana"}, Key: "notes", Nothing: "0", Brief: true, FromMs: 900,
 			Words: map[string]lab.Verb{
 				"incr notes": {
-					Mark: "writes", Message: "note", Sentence: "{who} writes ten notes, one after the other.",
+					Mark: "writes", Message: "note", Sentence: "{who} writes ten notes, one after another.",
 				},
 				"get notes": {Mark: "open", Message: "notes?", Sentence: "{who} opens her notes."},
 			},
@@ -57,32 +58,34 @@ func membership() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"no answer", false, "two histories", "bad", "No answer. There are two histories.",
-					"Nodes 1 and 4 are two of the **new** list, and said “done” ten times. " +
-						"Nodes 2 and 3 are two of the **old** list, and chose a leader of their own. " +
-						"Later, one of nodes 2 and 4 noticed that their histories differ, and stopped. " +
-						"The ten notes are still on node 4. But it is alone, and may decide nothing."},
-				{"13", false, "by luck", "bad", "It went well, but only by luck.",
-					"For a moment, nodes 1 and 4 could decide by the new list, and nodes 2 and 3 by the old one: " +
-						"**two majorities** without a common node. This time the network held."},
+				{"no reply", false, "two histories", "bad", "No reply. The cluster has two conflicting histories.",
+					"Nodes 1 and 4 are a majority of the **new** list, and replied “done” ten times. Nodes " +
+						"2 and 3 are a majority of the **old** list, and elected their own leader. Later, " +
+						"either node 2 or node 4 detected that their histories differ, and stopped. The " +
+						"ten notes are still on node 4, but a single node is not a majority."},
+				{"13", false, "by luck", "bad", "It worked, but only by luck.",
+					"For a moment, nodes 1 and 4 could make decisions under the new list, and nodes 2 and " +
+						"3 under the old one. These **two majorities** have no node in common. Nothing was " +
+						"lost only because the network stayed up."},
 			}, {
-				{"13", true, "later", "good", "All of them. But Ana had to wait.",
-					"In between, a decision needs a majority of **both** lists. Nodes 1 and 4 alone could " +
-						"not say “done”, and nodes 2 and 3 could not either. So there is one history."},
-				{"13", true, "right", "good", "All of them, and nobody had to wait.",
-					"The step in between takes only as long as any other change."},
+				{"13", true, "later", "good", "All 13 notes, but Ana had to wait.",
+					"During the change, a decision needs a majority of **both** lists. Nodes 1 and 4 could " +
+						"not reply “done” on their own, and neither could nodes 2 and 3, so there is " +
+						"only one history."},
+				{"13", true, "right", "good", "All 13 notes, and nobody had to wait.",
+					"The intermediate step takes no longer than any other write."},
 			},
 		},
-		Moral: "A majority is only safe if all nodes use the same list. " +
-			"So the list changes like data, through the log. " +
-			"In between there is a **joint configuration**: the old list and the new one both have to agree. " +
-			"A new node starts as a **learner**. It gets its copy first, and its vote last.",
+		Moral: "Majorities are safe only if the nodes agree on who the members are, so membership changes " +
+			"go through the log like any other write. During a change, the cluster uses a **joint " +
+			"configuration**, in which both the old and the new members must agree. A new node starts as a " +
+			"**learner**, which receives the data before it is allowed to vote.",
 		Code: []Source{
-			{"internal/cluster/raftgroup/reconfigure.go", "replica.applyConfChange", "takes over a new configuration"},
+			{"internal/cluster/raftgroup/reconfigure.go", "replica.applyConfChange", "applies a new configuration"},
 			{"internal/cluster/reconfig/mover.go", "Mover.Drive", "decides the next step of a change"},
 		},
 		Read: []Link{
-			{"Nodes join, leave and are replaced", "docs/cluster.md"},
+			{"Adding, removing and replacing nodes", "docs/cluster.md"},
 			{"Raft, section 6: cluster membership changes", "https://raft.github.io/raft.pdf"},
 		},
 	}

@@ -11,209 +11,218 @@ type Paper struct {
 var papers = []Paper{
 	{
 		Behind: []string{
-			"The leader adds Ana's note to the end of its **log** and sends it to the others at " +
-				"the same time. Each node writes it to its own disk and says so. " +
-				"As soon as two of three disks have it, the leader calls it **committed**, carries it out, " +
-				"and answers Ana. It does not wait for the third disk, and it need not be one of the two itself.",
-			"Why is that enough? The next leader needs the votes of two of three nodes. " +
-				"Any two of three share one with any other two, so at least one voter has the note. And a voter " +
-				"refuses a candidate whose log ends before its own. So nobody can win who lacks the note.",
-			"A change that is not committed may survive or vanish. That is why Ana's " +
-				"app was not told “done” before, and why “unknown” is an honest answer.",
+			"The leader appends Ana's note to its **log** and sends it to the other nodes at the same " +
+				"time. Each node writes the note to its own disk and acknowledges it. As soon as two of " +
+				"the three disks have the note, the leader considers it **committed**, applies it, and " +
+				"replies to Ana. It does not wait for the third disk, even if that disk is its own.",
+			"Two disks are enough because the next leader needs votes from two of the three nodes, so at " +
+				"least one of its voters has the note. A node never votes for a candidate whose log is " +
+				"behind its own, so a node without the note cannot win.",
+			"An uncommitted write may either survive or be lost. That is why Ana's app is not told “done” " +
+				"before the commit, and why it must report “unknown” if it receives no reply.",
 		},
 		Mutants: []string{"early-ack"},
 		Puzzles: []string{
-			"With five nodes, how many disks must have a change before " +
-				"it is committed? How many nodes may fail at the same time?",
-			"In free play, set “Without an answer, an app” to “gives up”. " +
-				"Then make Ana's app say “unknown” although her note is there in the end.",
+			"With five nodes, how many disks must have a write before it is committed? How many nodes can " +
+				"fail at the same time?",
+			"In free play, set “If there is no reply, the app” to “gives up”. Then make Ana's app report " +
+				"“unknown” even though her note is saved in the end.",
 		},
 	}, {
 		Behind: []string{
-			"A copy that is cut off does not know it: from inside, silence looks the same as an idle afternoon. " +
-				"So node 2 cannot say “my copy is old”. It can only say how far its copy goes.",
-			"For a **session** read the client says how far it has seen: " +
-				"each answer carries a position in the log, and the next request names it. " +
-				"A node that has not come as far does not answer. " +
-				"For the latest value that is not enough, since somebody else may have changed it. " +
-				"The leader answers those reads, after it has made sure that it still leads. " +
-				"For a **linearizable** read, it asks a majority. For a **lease** read, which is the default, " +
-				"it relies on a majority's promise from the last 0.2 seconds.",
+			"An isolated replica cannot tell whether it is missing writes, because it receives none in " +
+				"either case. Node 2 therefore does not know that its data is stale. It only knows how " +
+				"much of the log it has applied.",
+			"That is enough for a **session** read. Every reply includes a log position, which the client " +
+				"sends with its next request, and a node that has not reached that position does not serve " +
+				"the read. It is not enough for reading the latest value, because another client may have " +
+				"changed the value since. The leader serves those reads, after confirming that it is still " +
+				"the leader. For a **linearizable** read, it checks with a majority. For a **lease** read, " +
+				"which is the default, it relies on a promise that a majority made within the last 0.2 seconds.",
 		},
 		Mutants: []string{"lease-ignores-commit"},
 		Puzzles: []string{
-			"A page shows how many people have read it. " +
-				"Which level would you choose? Which one for the balance of an account?",
-			"In free play, let Ben see “away” first and “home” afterwards. Which level forbids that?",
+			"Which read level would you choose for a page's view counter? Which would you choose for an " +
+				"account balance?",
+			"In free play, make Ben see “away” first and “home” afterwards. Which read level prevents this?",
 		},
 	}, {
 		Behind: []string{
-			"`write` hands data to the operating system, " +
-				"which keeps it in memory and writes it to the disk when it suits it. " +
-				"If the program crashes, nothing is lost. If the **power** fails, " +
-				"all that was only in memory is gone. `fsync` waits until the disk has it.",
-			"An fsync takes long, compared with everything else that a database does for one change. " +
-				"VegaDB lets many clients share one (**group commit**): while the disk is busy, " +
-				"their changes gather, and the next fsync takes all of them.",
+			"`write` passes data to the operating system, which buffers it in memory and writes it to disk " +
+				"later. If the program crashes, nothing is lost, but if the **power** fails, the buffered " +
+				"data is gone. `fsync` waits until the data has reached the disk.",
+			"An fsync is slow compared with everything else that a database does for a write. VegaDB " +
+				"therefore lets many clients share one, a technique called **group commit**. Writes " +
+				"accumulate while the disk is busy, and the next fsync covers all of them.",
 		},
 		Mutants: []string{"skipped-fsync"},
 		Puzzles: []string{
-			"Three nodes stand in three cities, each with its own power. Does `never` still lose Ana's note?",
-			"In free play, let the power of only one node fail, with `never`. What happens to the note, and why?",
+			"Suppose that the three nodes are in three cities, with independent power supplies. Can " +
+				"`never` still lose Ana's note?",
+			"In free play, choose `never` and turn off the power to just one node. What happens to " +
+				"the note, and why?",
 		},
 	}, {
 		Behind: []string{
-			"Nobody can tell a leader that it is not the leader any more if nobody can reach it. " +
-				"So it has to ask: before it answers a read, it sends a question to the others, " +
-				"and waits until a majority has said “yes, you still lead”. " +
-				"Many reads share one question. This is called **ReadIndex**.",
-			"A **lease** saves the question. Each “yes” is also a promise not to vote for anybody " +
-				"else for a while. As long as that lasts, nobody else can lead, " +
-				"and the leader answers immediately. The price is an assumption: " +
-				"that clocks run about equally fast. VegaDB allows for a difference of 25 percent.",
+			"An unreachable leader cannot be told that it has been replaced, so it has to check for " +
+				"itself. Before it serves a read, it sends a message to the other nodes and waits until a " +
+				"majority confirms that it is still the leader. Many reads can share one check. This " +
+				"technique is called **ReadIndex**.",
+			"A **lease** avoids this round trip. With each confirmation, a follower also promises not to " +
+				"vote for another node for a short time. Until that time is up, no other node can become " +
+				"the leader, so the leader can serve reads immediately. Leases assume that all clocks run " +
+				"at about the same speed. VegaDB tolerates a difference of 25 percent.",
 		},
 		Mutants: []string{"local-read", "long-lease"},
 		Puzzles: []string{
-			"With the bug, how long after the cut can Ben still read an old price? " +
-				"Find the moment in free play, to a hundredth of a second. What ends it?",
+			"With the bug enabled, how long after the partition can Ben still read a stale price? Use free " +
+				"play to find the limit to a hundredth of a second. What causes the stale reads to stop?",
 		},
 	}, {
 		Behind: []string{
-			"The app waits, and nothing comes. The request may be lost, the answer may be lost, " +
-				"or the cluster may just be slow. All three look the same. " +
-				"This is not a weakness of VegaDB: no protocol can tell them apart.",
-			"So the app sends the request again, and the cluster has to recognise it. " +
-				"Each client has a **session** with an id, and numbers its changes. All nodes remember the " +
-				"answers to recent numbers. That memory is part of the replicated data: a new leader has it too.",
+			"When no reply arrives, the request may have been lost, the reply may have been lost, or the " +
+				"cluster may just be slow. To the app, all three cases look the same. This is not specific " +
+				"to VegaDB, since no protocol can tell them apart.",
+			"The app therefore has to retry, and the cluster has to recognize the retry. Each client has a " +
+				"**session** with an ID, and numbers its writes. The nodes store the replies to recent " +
+				"sequence numbers as part of the replicated state, so a new leader can recognize retries too.",
 		},
 		Mutants: []string{"retry-without-session", "repeat-as-new"},
 		Puzzles: []string{
-			"Why does `SET likes 1` need no number, and `INCR likes` does? (Careful: think of a second client.)",
-			"The cluster cannot remember all numbers for ever. " +
-				"What may it do with a request whose number it has forgotten?",
+			"Why does `INCR likes` need a sequence number? Is `SET likes 1` safe without one? (Hint: " +
+				"consider a second client.)",
+			"The cluster cannot store every sequence number forever. What can it safely do with a request " +
+				"whose number it has already discarded?",
 		},
 	}, {
 		Behind: []string{
-			"Each election has a number, its **term**. A node votes once in a term, " +
-				"so a term has one leader at most. And a node that hears of a newer term " +
-				"follows it immediately: that is how an old leader learns that it is one.",
-			"The rule has a side effect. A node that is cut off cannot win, but it can count. " +
-				"When it is back, its term is the highest, and the leader, " +
-				"which everybody could reach all the time, steps down. **Pre-vote** asks first: " +
-				"“would you vote for me?” Only if a majority would, the term goes up.",
+			"Each election has a number, called its **term**. A node votes only once per term, so each " +
+				"term has at most one leader. A node that sees a newer term adopts it immediately, which " +
+				"is how an old leader learns that it has been replaced.",
+			"This rule has a side effect. An isolated node cannot win an election, but each attempt " +
+				"increments its term. When it reconnects, it has the highest term, so the leader steps " +
+				"down even though it was healthy all along. With **pre-vote**, a node first asks the " +
+				"others “would you vote for me?”, and increments its term only if a majority would.",
 		},
 		Mutants: []string{"no-pre-vote"},
 		Puzzles: []string{
-			"In free play, turn pre-vote off, and cut the **leader** off for two seconds. " +
-				"Does Ana wait longer than with pre-vote? Why not?",
+			"In free play, turn pre-vote off and isolate the **leader** for two seconds. Why does Ana wait " +
+				"no longer than she does with pre-vote?",
 		},
 	}, {
 		Behind: []string{
-			"We like to think that the network works or does not. Real networks fail in part: " +
-				"one cable, one rule in a firewall, one direction. " +
-				"Then two nodes disagree about whether a third one is alive, and both are right.",
-			"Two rules keep the cluster calm. A node asks before it starts an election, and a node that " +
-				"hears its leader refuses to help another one.",
+			"It is tempting to assume that a network either works or does not. Real networks often fail " +
+				"partially, because of a single cable, a single firewall rule, or a link that works in " +
+				"only one direction. Two nodes can then disagree about whether a third node is alive, and " +
+				"each is right from its own point of view.",
+			"Two rules keep the cluster stable. A node checks that it could win before it starts an " +
+				"election, and a node that is in contact with its leader does not vote for another candidate.",
 		},
 		Mutants: []string{"vote-after-restart"},
 		Puzzles: []string{
-			"The leader hears nobody, but everybody hears the leader. " +
-				"What should it do? Look for `CheckQuorum` in experiment 4.",
+			"Suppose that the leader's messages reach all nodes, but it receives none of theirs. What " +
+				"should it do? Look for the effect of `CheckQuorum` in experiment 4.",
 		},
 	}, {
 		Behind: []string{
-			"The list of the members is data, and nodes learn of a change one after the other. " +
-				"Between the first and the last of them, there are two lists. " +
-				"If a majority of the old list and a majority of the new one can be different nodes, " +
-				"there can be two leaders, and both can say “done”.",
-			"Raft's answer is a state in between, the **joint configuration**: " +
-				"a decision needs a majority of the old list and a majority of the new one. " +
-				"Only when that state is committed itself, the old list is dropped. " +
-				"A new node is a **learner** before that: it receives the data and does not count.",
+			"Nodes learn about a membership change at different times, so for a while, some use the old " +
+				"member list and others use the new one. If a majority of the old list and a majority of " +
+				"the new list have no node in common, each can elect a leader, and both leaders can " +
+				"acknowledge writes.",
+			"Raft prevents this with an intermediate state, the **joint configuration**, in which every " +
+				"decision needs a majority of the old list and a majority of the new list. The old list is " +
+				"dropped only after the joint configuration has been committed. Before that state begins, " +
+				"a new node is a **learner**, which receives the data but does not count toward a majority.",
 		},
 		Mutants: []string{"naive-swap"},
 		Puzzles: []string{
-			"Adding a single node to three (and removing none) is safe without a joint configuration. " +
-				"Draw all majorities of three and of four nodes, and see why.",
+			"Adding a single node to a three-node cluster is safe without a joint configuration. To see " +
+				"why, draw all the majorities of three nodes and of four nodes.",
 		},
 	}, {
 		Behind: []string{
-			"The **log** has every change in its order. " +
-				"Reading it from the beginning gives the same state again, " +
-				"but it takes longer every day. So a node writes all that it holds into one file " +
-				"from time to time, a **snapshot**, and notes up to which change that goes. " +
-				"After a restart it loads the newest snapshot and reads only the log behind it.",
-			"Snapshots are written while the node serves. And the order matters: " +
-				"the old log may be deleted only when the snapshot is safely on the disk.",
+			"The **log** records every write in order. Replaying it from the beginning restores the node's " +
+				"state, but takes longer as the log grows. Each node therefore periodically saves all its " +
+				"data in a file called a **snapshot**, along with the position of the last write that it " +
+				"includes. After a restart, the node loads its newest snapshot and replays only the log " +
+				"entries after that position.",
+			"A node keeps serving requests while it writes a snapshot. It may delete the old part of the " +
+				"log only after the snapshot is safely on disk.",
 		},
 		Mutants: []string{"unsynced-snapshot", "log-truncated-first"},
 		Puzzles: []string{
-			"A follower was away for a week, and the leader has deleted the log that it needs. How does it catch up?",
+			"A follower has been offline for a week, and the leader has deleted the log entries that it " +
+				"needs. How does it catch up?",
 		},
 	}, {
 		Behind: []string{
-			"Disks, cables and memory change bits, rarely. " +
-				"A **checksum** is computed when data is written, and again when it is read. " +
-				"If the two differ, the data is damaged. VegaDB has one on each batch of its log, " +
-				"on each block of a snapshot, and on each message between nodes.",
-			"What then? Dropping the damaged end of the log would be wrong: " +
-				"the node may have promised that it has those changes, and a majority may depend on it. So it stops, " +
-				"and says which file is damaged. The others have copies, and the operator can give it a new one.",
+			"Disks, cables and memory occasionally flip bits. To detect this, a **checksum** is computed " +
+				"when data is written, and again when it is read. If the two differ, the data is corrupt. " +
+				"VegaDB checksums every log batch, every snapshot block, and every message between nodes.",
+			"A node that finds corruption cannot simply discard the rest of its log, because it may have " +
+				"acknowledged those writes, and a majority may depend on its copy. Instead, it stops and " +
+				"reports which file is corrupt. The operator can then restore its data from the other replicas.",
 		},
 		Mutants: []string{"no-checksum"},
 		Puzzles: []string{
-			"A crash can also leave half a batch at the end of the log. " +
-				"How can a node tell that from damage? The comment of package `wal` has the answer.",
+			"A crash can also leave a partially written batch at the end of the log. How can a node " +
+				"distinguish that from corruption? The answer is in the documentation of package `wal`.",
 		},
 	}, {
 		Behind: []string{
-			"Keys are not placed one by one. A hash puts each key into one of a fixed number of **partitions**, " +
-				"and partitions are placed on nodes. Only the second step changes when nodes come and go.",
-			"For that step, imagine a circle. Each node has many points on it, " +
-				"and each partition one. A partition belongs to the node whose point comes next. " +
-				"A new node brings points of its own and takes what lies before them; everything else stays. " +
-				"But chance makes the shares uneven.",
-			"So VegaDB uses its ring only for copies that have no node: at the start, and when a node leaves. " +
-				"It skips nodes that are full. When a node joins, VegaDB starts from the current placement, " +
-				"and evens it out with as few moves as possible.",
+			"Keys are not assigned to nodes individually. A hash maps each key to one of a fixed number of " +
+				"**partitions**, and the partitions are then assigned to nodes. Only the second step " +
+				"changes when nodes join or leave.",
+			"For the second step, imagine a circle on which each node has many points and each partition " +
+				"has one. A partition belongs to the node that owns the next point. When a node joins, it " +
+				"takes over the partitions just before its own points, and all other partitions stay where " +
+				"they are. Because the points are random, however, the shares are uneven.",
+			"VegaDB therefore uses the ring only for replicas that are not assigned to a node, which " +
+				"happens when the cluster is created and when a node leaves. It skips nodes that already " +
+				"have their share. When a node joins, VegaDB starts from the current placement and " +
+				"rebalances it with as few moves as possible.",
 		},
 		Puzzles: []string{
-			"How many of 12 partitions move when one of four nodes is **removed**: with the ring, " +
-				"and with modulo?",
-			"Read `Place` in `internal/cluster/ring/placement.go`. " +
-				"Which of its steps would you remove to get plain consistent hashing? Which test notices?",
+			"If one of four nodes is **removed**, how many of the 12 partitions move with the ring? How " +
+				"many move with modulo placement?",
+			"Read `Place` in `internal/cluster/ring/placement.go`. Which of its steps would you remove to " +
+				"get plain consistent hashing? Which test would then fail?",
 		},
 	}, {
 		Behind: []string{
-			"Ana's app looks at its lock, sees that it is valid, and writes. " +
-				"Between the look and the write, the laptop may sleep, the program may be paused, " +
-				"the network may hold the request back. No look is late enough.",
-			"So the check has to be where the data is. " +
-				"Each entry has a **version** that grows with every change. " +
-				"Ana's app names the version that it has read, " +
-				"and the cluster compares it at the moment of the change, as part of the same step. A lock is still " +
-				"useful, so that people do not waste their time. But it is the version that protects the data.",
+			"Ana's app checks that its lock is still valid, and then writes. Between the check and the " +
+				"write, the laptop may go to sleep, the program may be paused, or the network may delay " +
+				"the request. No matter how late the app checks, such a gap remains.",
+			"The check must therefore happen where the data is stored. Every entry has a **version** that " +
+				"increases with each write. Ana's app sends the version that it read, and the cluster " +
+				"compares the versions and applies the write in one atomic step. A lock is still useful " +
+				"for avoiding wasted work, but it is the version check that protects the data.",
 		},
 		Mutants: []string{"local-expiry"},
 		Puzzles: []string{
-			"The lock has a version, too. How could a **printer**, " +
-				"which has no versions, refuse a job that comes too late?",
+			"The lock has a version too. How could a **printer**, which does not store versioned data, use " +
+				"it to reject a job that arrives too late?",
 		},
 	}, {
 		Behind: []string{
-			"Each partition has a log of its own, so no single entry can change both accounts. " +
-				"The coordinator first lets each partition write its half into its log, and lock its key. " +
-				"A partition that has voted **yes** can no longer refuse: its half and its lock are on two of " +
-				"three disks. The transfer is committed at the moment of the last yes, even if no node knows that yet.",
-			"A new coordinator must not guess. Its **FENCE** is an entry in each log, too. After it, the partition " +
-				"refuses the old coordinator, which may only have been asleep. So the answer “never seen” stays true.",
-			"The price is the lock. While no coordinator is there, a read of checking waits: " +
-				"it may not show 0, because Ana has been told “done”, and node 3 does not know that it may show 30.",
+			"Each partition has its own log, so no single entry can update both accounts. The coordinator " +
+				"first asks each partition to log its half of the transfer and lock its key. A partition " +
+				"that has voted **yes** can no longer back out, because its half and its lock are stored " +
+				"on two of three disks. The transfer is committed as soon as the last partition votes yes, " +
+				"even if no node knows that yet.",
+			"A new coordinator must not guess the outcome. It sends a **FENCE** to each partition, which " +
+				"is also written to the log. From then on, the partition rejects messages from the old " +
+				"coordinator, which may only have been paused. If a partition reports that it has never " +
+				"seen the transfer, that report therefore remains true.",
+			"The drawback is that keys stay locked while there is no coordinator. A read of the checking " +
+				"account has to wait. It cannot return 0, because Ana has been told “done”, and it cannot " +
+				"return 30, because node 3 does not know the outcome yet.",
 		},
 		Mutants: []string{"successor-times-out"},
 		Puzzles: []string{
-			"Savings answers “prepared”, and checking does not answer at all. " +
-				"What may the new coordinator do? Think of a run in which each choice is wrong.",
+			"The savings partition replies “prepared”, and the checking partition does not reply at all. " +
+				"What can the new coordinator do? For both commit and abort, think of a run in which that " +
+				"choice is wrong.",
 			"Run `go run ./sim/txnmodel -shortcuts -only ask-without-fence`, and draw its steps as a diagram.",
 		},
 	},

@@ -9,20 +9,21 @@ import (
 func partition() *Experiment {
 	return &Experiment{
 		Number: 4, Slug: "04-partition", Topic: "Network partitions",
-		Title: "The old leader does not know that it is the old one.",
-		Hello: "Three nodes keep a price: 10. Node 1 is the **leader**.",
-		Intro: "**Node 1 is cut off** from the two others, and then it stands still for two seconds, as an " +
-			"overloaded computer does. The others choose a new leader. Ana raises the price from 10 to 12 there. " +
-			"Node 1 goes on, and believes that it still leads. Ben's app asks it for **the latest** price.",
-		Suppose: "Suppose that the leader asks a majority before each read. " +
-			"By default, it may rely on a recent answer instead.",
+		Title: "The leader was replaced, but does not know it yet.",
+		Hello: "Three nodes store a price, which is currently 10. Node 1 is the **leader**.",
+		Intro: "**Node 1 is isolated** from the other two nodes, and then freezes for two seconds, as an " +
+			"overloaded computer might. The others elect a new leader, and Ana raises the price from 10 to " +
+			"12. When node 1 resumes, it still believes that it is the leader. Ben's app asks it for **the " +
+			"latest** price.",
+		Suppose: "Suppose that the leader checks with a majority before each read. By default, it may rely " +
+			"on a recent confirmation instead.",
 		Question: "Which price does node 1 give Ben?",
 		Options:  []string{"10", "12", "none"},
 		Answer:   "none",
-		Corner:   "Before it answers, a leader",
-		Rows:     []string{"asks a majority", "looks at its clock (a **lease**)", "does not check"},
+		Corner:   "Before it serves a read, the leader",
+		Rows:     []string{"asks a majority", "checks its clock (a **lease**)", "does not check"},
 		Tags:     []Tag{Choice, Product, Unsafe},
-		Cols:     []string{"2.4 s after the cut", "0.05 s after"},
+		Cols:     []string{"2.4 s after the partition", "0.05 s after"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "price", FromMs: 90,
 			Words: map[string]lab.Verb{
@@ -54,35 +55,37 @@ func partition() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"12", true, "later", "good", "Node 1 gives no price. Ben gets 12 elsewhere.",
-					"Node 1 asked the others whether it still leads, and nobody answered. " +
-						"So it gave Ben no price. His app went to the new leader."},
+				{"12", true, "later", "good", "Node 1 returns no price. Ben gets 12 from another node.",
+					"Node 1 asked the others whether it was still the leader, and nobody replied. It " +
+						"therefore did not serve the read, and Ben's app turned to the new leader."},
 				{"10", true, "much later", "odd", "10, after a long wait.",
-					"10 was right all the time: nobody had changed the price yet. " +
-						"But node 1 could not know that. So it gave **no answer** instead of " +
-						"one that might be wrong, and Ben had to wait for the new leader."},
+					"10 was correct the whole time, because nobody had changed the price yet. But node 1 " +
+						"could not know that. It sent **no reply** rather than one that might be wrong, " +
+						"and Ben had to wait for the new leader."},
 			}, {
-				{"12", true, "later", "good", "12: the latest price.", "The lease had run out long " +
-					"before anybody else could lead. Without a lease, node 1 has to ask a majority again."},
-				{"10", true, "instantly", "good", "10, instantly. And it is the latest.",
-					"A moment ago, a majority promised node 1 to wait before the next election. " +
-						"This promise is the **lease**. While it lasts, node 1 does not have to ask."},
+				{"12", true, "later", "good", "12, the latest price.",
+					"The lease had expired long before another node could become the leader. Without a " +
+						"lease, node 1 has to ask a majority again."},
+				{"10", true, "instantly", "good", "10, instantly, and it is the latest price.",
+					"A moment ago, a majority promised node 1 not to elect another leader for a short " +
+						"time. This promise is the **lease**. While it lasts, node 1 does not have to " +
+						"ask the others."},
 			}, {
-				{"10", false, "wrong", "bad", "10: an old price, shown as the latest.",
-					"Ana had been told that the price is 12. A cluster must never do this."},
-				{"10", true, "by luck", "odd", "10. Right, by luck.",
-					"Nobody had changed the price yet. The same code, two seconds later, is wrong."},
+				{"10", false, "wrong", "bad", "10, a stale price presented as the latest.",
+					"Ana had already been told that the price is 12. A cluster must never allow this."},
+				{"10", true, "by luck", "odd", "10, which is correct only by luck.",
+					"Nobody had changed the price yet. Two seconds later, the same code returns a wrong value."},
 			},
 		},
-		Moral: "A node that cannot hear the others has two choices: a **wrong** answer, " +
-			"or a **late** one from somebody else. VegaDB never gives the wrong one. A **lease** " +
-			"makes the right answer fast, if the clocks of all nodes run at about the same speed.",
+		Moral: "An isolated node can either risk returning a **wrong** value, or make the client wait for " +
+			"a **late** reply from another node. VegaDB never returns the wrong value. A **lease** makes " +
+			"correct reads fast, provided that all nodes' clocks run at about the same speed.",
 		Code: []Source{
 			{"internal/cluster/raftgroup/reads.go", "Host.Read", "asks a majority before a read"},
 			{"internal/cluster/raftgroup/lease.go", "SharedReadState.UseLease", "checks the lease"},
 		},
 		Read: []Link{
-			{"What each level promises", "docs/consistency.md"},
+			{"The guarantees of each read level", "docs/consistency.md"},
 			{"Leases (Gray and Cheriton, 1989)", "https://doi.org/10.1145/74851.74870"},
 		},
 	}

@@ -9,20 +9,19 @@ import (
 func readLevels() *Experiment {
 	return &Experiment{
 		Number: 2, Slug: "02-read-levels", Topic: "Read consistency",
-		Title: "How old may an answer be?",
-		Hello: "Three nodes keep copies of Ana's status: “home”. " +
-			"Node 1 is the **leader**: every change goes through it.",
-		Intro: "**Node 2 is cut off** from the other nodes. " +
-			"Ana changes her status from “home” to “away”, and is told that it is done. " +
-			"Now Ben's app asks node 2, which it still reaches, for Ana's status.",
-		Suppose: "Suppose that any copy will do for Ben's app. " +
-			"By default, VegaDB's client asks for the latest value.",
+		Title: "How stale can a read be?",
+		Hello: "Three nodes store Ana's status, which is “home”. Node 1 is the **leader**, so every write " +
+			"goes through it.",
+		Intro: "**Node 2 is isolated** from the other nodes. Ana changes her status from “home” to “away”, " +
+			"and is told “done”. Ben's app can still reach node 2, and asks it for Ana's status.",
+		Suppose: "Suppose that Ben's app accepts a value from any replica. By default, VegaDB's client " +
+			"asks for the latest value.",
 		Question: "What does Ben see?",
 		Options:  []string{"away", "home", "an error"},
 		Answer:   "home",
 		Corner:   "The app asks for",
 		Rows: []string{
-			"“any copy”", "“at most 0.2 s old”", "“not older than what I have seen”",
+			"“any replica”", "“at most 0.2 s old”", "“no older than what I have seen”",
 			"“the latest”", "“the latest”, without trusting a clock",
 		},
 		Tags: []Tag{Choice, Choice, Choice, Product, Choice},
@@ -56,41 +55,49 @@ func readLevels() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"home", true, "instantly", "odd", "An old value, instantly.", "Node 2 does not know that " +
-					"it is cut off. It shows what it has. That is allowed: any copy was good enough."},
-				{"home", true, "instantly", "odd", "Ana does not see her own change.", "She set it, was told “done”, " +
-					"and now sees “home” again. Users report that as a bug. It is what “any copy” means."},
+				{"home", true, "instantly", "odd", "A stale value, instantly.",
+					"Node 2 does not know that it is isolated, so it returns the value that it has. That " +
+						"is allowed, because the app accepts any replica."},
+				{"home", true, "instantly", "odd", "Ana does not see her own write.",
+
+					"She changed her status and was told “done”, but now sees “home” again. Users report " +
+						"this as a bug, yet it is exactly what “any replica” allows."},
 			}, {
-				{"away", true, "after 0.4 s", "good", "The new value.", "Node 2 last heard from the leader " +
-					"0.3 seconds ago. That is too long, so it does not answer, and Ben's app asks another node."},
 				{"away", true, "after 0.4 s", "good", "The new value.",
-					"Node 2 last heard from the leader 0.3 seconds ago. A little earlier, it would have shown “home”."},
+					"Node 2 last heard from the leader 0.3 seconds ago. That exceeds the limit, so it does " +
+						"not reply, and Ben's app asks another node."},
+				{"away", true, "after 0.4 s", "good", "The new value.",
+					"Node 2 last heard from the leader 0.3 seconds ago. A little earlier, it would have " +
+						"returned “home”."},
 			}, {
-				{"home", true, "instantly", "odd", "Old, and no promise is broken.",
-					"Ben has never seen “away”. For him, time does not run backwards."},
-				{"away", true, "after 0.4 s", "good", "Ana sees her own change.",
-					"Her app says how far she has seen. Node 2 is behind that and does not answer. " +
-						"After 0.4 seconds the app asks another node."},
+				{"home", true, "instantly", "odd", "A stale value, but no guarantee is violated.",
+					"Ben has never seen “away”, so from his point of view, time does not run backward."},
+				{"away", true, "after 0.4 s", "good", "Ana sees her own write.",
+					"Her app sends the log position that it has already seen. Node 2 has not reached that " +
+						"position, so it does not reply. After 0.4 seconds, the app asks another node."},
 			}, {
-				{"away", true, "the latest", "good", "The latest, without a question.",
-					"Only the leader can know it. A majority has just promised to choose no " +
-						"other leader for a moment: that is its **lease**. So it answers instantly."},
-				{"away", true, "the latest", "good", "The latest, without a question.",
-					"A lease is right as long as the nodes' clocks keep running, at about the same speed. " +
-						"Experiment 4 is about that."},
+				{"away", true, "the latest", "good", "The latest value, without a question to the other nodes.",
+					"Only the leader can be sure of the latest value. It holds a **lease**, which is a " +
+						"majority's promise not to elect another leader for a short time, so it can " +
+						"reply instantly."},
+				{"away", true, "the latest", "good", "The latest value, without a question to the other nodes.",
+					"A lease is safe as long as the nodes' clocks keep running at about the same speed. " +
+						"Experiment 4 explores leases."},
 			}, {
-				{"away", true, "the latest", "good", "The latest.", "Only the leader can know it, and even the " +
-					"leader asks a majority first. If no majority could be reached, there would be no answer."},
-				{"away", true, "the latest", "good", "The latest.", "The same for everybody. " +
-					"The price is one more trip between nodes, and no answer without a majority."},
+				{"away", true, "the latest", "good", "The latest value.",
+					"Only the leader can be sure of the " +
+						"latest value, and even the leader asks a majority first. If it could not reach a " +
+						"majority, it would not reply."},
+				{"away", true, "the latest", "good", "The latest value.", "Every client gets the same guarantee. " +
+					"The cost is an extra round trip between nodes, and reads fail if no majority is reachable."},
 			},
 		},
-		Moral: "Fresh, fast, and available during a partition: every row gives up something. " +
-			"That is why VegaDB lets each read choose. The rows are called **local**, " +
+		Moral: "No read can be fresh, fast and available during a partition all at the same time, so " +
+			"VegaDB lets you choose for each read. The five rows correspond to the read levels **local**, " +
 			"**bounded**, **session**, **lease** and **linearizable**. The default is **lease**.",
-		Code: []Source{{"internal/node/partition/raftstate.go", "RaftState.Begin", "decides who may answer which read"}},
+		Code: []Source{{"internal/node/partition/raftstate.go", "RaftState.Begin", "decides who may serve a read"}},
 		Read: []Link{
-			{"What each level promises", "docs/consistency.md"},
+			{"The guarantees of each read level", "docs/consistency.md"},
 			{"Session guarantees for weakly consistent replicated data (Terry et al., 1994)",
 				"https://doi.org/10.1109/PDIS.1994.331722"},
 		},

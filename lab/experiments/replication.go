@@ -9,17 +9,16 @@ func replication() *Experiment {
 	return &Experiment{
 		Number: 1, Slug: "01-replication", Topic: "Replication",
 		Title: "The leader dies. Is my note still there?",
-		Hello: "Three computers, called **nodes**, keep the same notes. " +
-			"Node 1 is the **leader**: every note goes to it first.",
-		Intro: "Ana writes a note. It goes to the leader, and the leader sends it on to the two other nodes. " +
-			"Ana is told “done”. A moment later **the power of the leader fails**, and it never comes back. " +
-			"Ana opens her notes again.",
+		Hello: "Three computers, called **nodes**, store the same notes. Node 1 is the **leader**, which " +
+			"means that every new note is sent to it first.",
+		Intro: "Ana writes a note. The leader forwards it to the other two nodes, and Ana is told “done”. " +
+			"A moment later, **the leader loses power** and never comes back. Ana then opens her notes again.",
 		Question: "Is Ana's note there?",
 		Options:  []string{"yes", "no"},
 		Answer:   "yes",
 		Corner:   "The note had reached",
 		Rows:     []string{"both other nodes", "one other node", "no other node"},
-		Cols:     []string{"the leader stays off", "the leader comes back"},
+		Cols:     []string{"the leader stays down", "the leader comes back"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "note", Nothing: "no note",
 			Words: map[string]lab.Verb{
@@ -49,34 +48,36 @@ func replication() *Experiment {
 		Findings: [][]Finding{
 			{
 				{"milk", true, "saved", "good", "Her note is there.",
-					"Ana was told “done” because two of three nodes had the note on disk. One of them leads now."},
+					"Ana was told “done” because two of three nodes had the note on disk. One of the nodes " +
+						"that have it is now the leader."},
 				{"milk", true, "saved", "good", "Her note is there.",
-					"The old leader is back as a follower. It finds the note in its own log."},
+					"The old leader rejoins as a follower, and finds the note in its own log."},
 			}, {
 				{"milk", true, "saved", "good", "Her note is there.",
-					"Two of three had it: the leader and one more. Node 3 had not seen the note, " +
-						"and so it could not win the election: " +
-						"a voter votes only for a log that is not behind its own."},
+					"Two of three nodes had it: the leader and one follower. Node 3 had not seen the note, " +
+						"so it could not win the election. A node votes only for a candidate whose log is " +
+						"at least as up to date as its own."},
 				{"milk", true, "saved", "good", "Her note is there.",
-					"Two of three had it, and that is enough. The third copy is made later."},
+					"Two of three nodes had it, which is enough. The third node catches up later."},
 			}, {
-				{"no note", true, "never promised", "odd", "Gone. But nobody had said “saved”.",
-					"The note was on one disk only. Ana's app was never told “done”: " +
-						"it showed **unknown**. No promise is broken."},
-				{"no note", true, "never promised", "odd", "Gone, though the disk that had it is back.",
-					"The note was in the old leader's log, but never **committed**. " +
-						"The new leader's log counts, and the old one is made the same."},
+				{"no note", true, "never promised", "odd", "The note is gone, but it was never acknowledged.",
+					"The note was on only one disk. Ana's app was never told “done”, and reported the " +
+						"outcome as **unknown**, so no guarantee was violated."},
+				{"no note", true, "never promised", "odd", "The note is gone, even though the disk that " +
+					"held it is back.",
+					"The note was in the old leader's log, but never **committed**. The new leader's log " +
+						"takes precedence, and the old leader's log is overwritten to match."},
 			},
 		},
-		Moral: "A change is safe when a **majority** of the nodes has it on disk: " +
-			"then it is **committed**. Any two of three nodes share one with any other two, " +
-			"so the next leader always has what was committed. That is the heart of **Raft**.",
+		Moral: "A write is **committed** once a **majority** of the nodes have it on disk. Any two " +
+			"majorities have at least one node in common, so the next leader always has every committed " +
+			"write. This is the central idea of **Raft**.",
 		Code: []Source{
-			{"internal/cluster/raftgroup/propose.go", "Host.Propose", "adds a change to the leader's log"},
-			{"internal/cluster/statemachine/apply.go", "Group.Apply", "carries out what is committed"},
+			{"internal/cluster/raftgroup/propose.go", "Host.Propose", "appends a write to the leader's log"},
+			{"internal/cluster/statemachine/apply.go", "Group.Apply", "applies committed entries"},
 		},
 		Read: []Link{
-			{"What a cluster promises", "docs/cluster.md"},
+			{"Cluster guarantees", "docs/cluster.md"},
 			{"Raft, section 5: the algorithm", "https://raft.github.io/raft.pdf"},
 		},
 	}

@@ -7,22 +7,21 @@ import (
 
 func retries() *Experiment {
 	return &Experiment{
-		Number: 5, Slug: "05-retries", Topic: "Time-outs and retries",
+		Number: 5, Slug: "05-retries", Topic: "Timeouts and retries",
 		Title: "Did my click count?",
-		Hello: "Three nodes keep copies of one counter. Node 1 is the **leader**: every change goes through it.",
-		Intro: "Ana taps ♥ once. Her app sends “add 1” to a cluster: three computers, " +
-			"called **nodes**, that keep the same counter. It was at 0. " +
-			"The cluster counts her, but **its answer gets lost**. " +
-			"After 0.4 seconds of silence the app sends the request again.",
-		Suppose: "Suppose that the app sends it as a **new** request. " +
-			"VegaDB's client has a safeguard here, and it is turned off for this run.",
-		Question: "What does the counter say in the end?",
+		Hello: "Three nodes store the same counter. Node 1 is the **leader**, so every write goes through it.",
+		Intro: "Ana taps ♥ once, and her app sends “add 1” to a cluster of three computers, called " +
+			"**nodes**. The cluster increments the counter from 0, but **its reply is lost**. After " +
+			"waiting for 0.4 seconds, the app sends the request again.",
+		Suppose: "Suppose that the app sends it as a **new** request. VegaDB's client has a safeguard " +
+			"against this, which is turned off for this run.",
+		Question: "What is the counter's final value?",
 		Options:  []string{"0", "1", "2", "it depends on luck"},
 		Answer:   "2",
-		Corner:   "After the silence, the app",
+		Corner:   "After the timeout, the app",
 		Rows:     []string{"sends it again", "sends it again, with the same number", "does not send it again"},
 		Tags:     []Tag{Unsafe, Product, Choice},
-		Cols:     []string{"the answer is lost", "the request is lost"},
+		Cols:     []string{"the reply is lost", "the request is lost"},
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "likes", Nothing: "0",
 			Words: map[string]lab.Verb{
@@ -43,27 +42,32 @@ func retries() *Experiment {
 		Findings: [][]Finding{
 			{
 				{"2", false, "wrong", "bad", "Counted twice.",
-					"One tap, two likes. To the cluster, the second request looks like another tap."},
+					"One tap produces two likes, because the cluster cannot distinguish the retry " +
+						"from a second tap."},
 				{"1", true, "by luck", "odd", "Counted once, by luck.",
-					"The first request never arrived, so the second was the only one. Her app could not know that."},
+					"The first request never arrived, so the cluster saw only the retry. Ana's app had no " +
+						"way of knowing that."},
 			}, {
-				{"1", true, "right", "good", "Counted once.", "The second request carries the same number, " +
-					"**#1**. The cluster remembers #1, changes nothing, and repeats the answer that got lost."},
+				{"1", true, "right", "good", "Counted once.", "The retry carries the same number, **#1**. " +
+					"The cluster recognizes #1, changes nothing, and resends the reply that was lost."},
 				{"1", true, "right", "good", "Counted once.",
-					"The number was new to the cluster. It does no harm where it is not needed."},
+					"The number was new to the cluster, so it executed the request as usual."},
 			}, {
-				{"1", true, "not told", "odd", "Counted, and nobody tells Ana.",
-					"Her app can only say: **unknown**. That is honest, and no help. Should she tap again?"},
-				{"0", true, "not told", "odd", "Not counted, and nobody tells Ana.",
-					"Her app can only say: **unknown**. That is honest, and no help. Should she tap again?"},
+				{"1", true, "not told", "odd", "Counted, but Ana does not know.",
+					"Her app can only report the outcome as **unknown**. That is accurate, but it does not " +
+						"tell her whether to tap again."},
+				{"0", true, "not told", "odd", "Not counted, but Ana does not know.",
+					"Her app can only report the outcome as **unknown**. That is accurate, but it does not " +
+						"tell her whether to tap again."},
 			},
 		},
-		Moral: "Compare the columns. To Ana they look the same: " +
-			"**silence**. A time-out never says whether the change happened. " +
-			"Only one row is right in both columns: a **number** makes it safe to send a request again. " +
-			"VegaDB's client does this by itself. The field calls it **idempotence**.",
+		Moral: "To Ana, both columns look the same, because she receives **no reply**. A timeout does not " +
+			"tell you whether the write took effect. Only one row is correct in both columns: a **sequence " +
+			"number** makes it safe to retry a request. This property is called **idempotence**, and " +
+			"VegaDB's client provides it automatically.",
 		Code: []Source{
-			{"internal/cluster/statemachine/sessions.go", "Sessions.begin", "remembers the numbers and their answers"},
+			{"internal/cluster/statemachine/sessions.go", "Sessions.begin",
+				"tracks sequence numbers and their replies"},
 			{"internal/retry/state.go", "State.Resend", "decides whether a request may be sent again"},
 		},
 		Read: []Link{

@@ -9,12 +9,12 @@ import (
 
 func snapshots() *Experiment {
 	return &Experiment{
-		Number: 9, Slug: "09-snapshots", Topic: "Log, snapshot, recovery",
-		Title: "A node starts again. What does it have to read?",
-		Hello: "Every change goes to the end of a **log**, a file on the disk. " +
-			"A node that starts again reads it to find out what it knew.",
-		Intro:    "Ana has written **150 notes**. Then the power of node 2 fails for a moment, and it starts again.",
-		Question: "How many of the 150 notes does node 2 read again from its log?",
+		Number: 9, Slug: "09-snapshots", Topic: "Snapshots and recovery",
+		Title: "A node restarts. How much does it have to read?",
+		Hello: "Every write is appended to a **log**, which is a file on disk. When a node restarts, it " +
+			"replays the log to recover its data.",
+		Intro:    "Ana has written **150 notes**. Then node 2 briefly loses power and restarts.",
+		Question: "How many of the 150 notes does node 2 replay from its log?",
 		Options:  []string{"none", "some", "all 150"},
 		Answer:   "some",
 		Corner:   "Ana has written",
@@ -23,7 +23,7 @@ func snapshots() *Experiment {
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana"}, Nothing: "notes", Measure: "replayed",
 			Words: map[string]lab.Verb{
-				"put note": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after the other."},
+				"put note": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after another."},
 			},
 			Scenario: &world.Scenario{
 				EndMs:  7500,
@@ -45,31 +45,33 @@ func snapshots() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"under 100", true, "read again", "good", "Only the last ones.",
-					"In between, node 2 had written a **snapshot**: all that it knew, " +
-						"in one file. It loads that, and reads only what came after it."},
-				{"150", true, "read again", "odd", "All of them.",
-					"Short notes make a short log. A snapshot would cost more than it saves."},
+				{"under 100", true, "replayed", "good", "Only the most recent ones.",
+					"Along the way, node 2 had written a **snapshot**, a single file with all its data. It " +
+						"loads the snapshot, and replays only the notes that came after it."},
+				{"150", true, "replayed", "odd", "All of them.",
+					"Short notes keep the log small, so a snapshot would cost more than it saves."},
 			}, {
-				{"50", true, "read again", "good", "All 50.",
-					"The log was still short, and there was no snapshot yet."},
-				{"50", true, "read again", "good", "All 50.",
-					"The log was still short, and there was no snapshot yet."},
+				{"50", true, "replayed", "good", "All 50.",
+					"The log was still small, so there was no snapshot yet."},
+				{"50", true, "replayed", "good", "All 50.",
+					"The log was still small, so there was no snapshot yet."},
 			}, {
-				{"under 100", true, "read again", "good", "Only the last ones, again.",
-					"Twice as many notes, and more snapshots. Only the notes after the last one count."},
-				{"under 150", true, "read again", "good", "Fewer than after 150.",
-					"By now the log of short notes was long enough for a snapshot, too."},
+				{"under 100", true, "replayed", "good", "Again, only the most recent ones.",
+					"Twice as many notes led to more snapshots. Only the notes after the last " +
+						"snapshot are replayed."},
+				{"under 150", true, "replayed", "good", "Fewer than with 150 notes.",
+					"By now, even the log of short notes had grown long enough for a snapshot."},
 			},
 		},
-		Moral: "Without snapshots a log grows for ever, and a start takes longer every day. With them, what a node " +
-			"reads again stays below a limit, however long it has run. And the log before a snapshot can be deleted.",
+		Moral: "Without snapshots, the log grows forever and every restart takes longer than the last. " +
+			"With snapshots, the amount of log to replay is bounded no matter how long the node has been " +
+			"running, and the log before a snapshot can be deleted.",
 		Code: []Source{
-			{"internal/node/snapshots/truncator.go", "truncator.round", "writes snapshots, and deletes the old log"},
-			{"internal/node/datadir/recovery.go", "GroupRecovery.Add", "reads the log after a snapshot"},
+			{"internal/node/snapshots/truncator.go", "truncator.round", "writes snapshots and truncates the log"},
+			{"internal/node/datadir/recovery.go", "GroupRecovery.Add", "replays the log after a snapshot"},
 		},
 		Read: []Link{
-			{"What is on the disk", "docs/sizing.md"},
+			{"Disk usage", "docs/sizing.md"},
 			{"Raft, section 7: log compaction", "https://raft.github.io/raft.pdf"},
 		},
 	}

@@ -9,16 +9,17 @@ func transactions() *Experiment {
 	return &Experiment{
 		Number: 13, Slug: "13-transactions", Topic: "Two-phase commit",
 		Title: "The coordinator dies. Where is my money?",
-		Hello: "Ana has two accounts, in two **partitions**. Node 2 leads that of her savings, " +
-			"and node 3 that of checking. Node 1 is the **coordinator** of changes that need both.",
-		Intro: "Ana has 100 in savings and 0 in checking, and moves 30. Node 2 takes the 30 from her savings. " +
-			"But the message that lets node 3 add them gets lost, and then **the coordinator dies**. " +
-			"It has written nothing down.",
-		Question: "What do savings and checking show in the end?",
+		Hello: "Ana has two accounts, which are stored in different **partitions**. Node 2 leads the " +
+			"partition with her savings account, and node 3 leads the partition with her checking account. " +
+			"Node 1 is the **coordinator** for transactions that involve both.",
+		Intro: "Ana has 100 in savings and 0 in checking, and transfers 30. Node 2 deducts the 30 from " +
+			"savings, but the message that tells node 3 to add it to checking is lost. Then **the " +
+			"coordinator dies**, without having recorded anything.",
+		Question: "What are the final balances of savings and checking?",
 		Options:  []string{"100 + 0", "70 + 30", "70 + 0"},
 		Answer:   "70 + 30",
 		Corner:   "The next coordinator",
-		Rows:     []string{"follows the partitions' answers", "aborts what is open", "commits what is open"},
+		Rows:     []string{"asks the partitions", "aborts pending transactions", "commits pending transactions"},
 		Tags:     []Tag{Product, Unsafe, Unsafe},
 		Cols:     []string{"a FINISH is lost", "a PREPARE is lost"},
 		Run: lab.Order{
@@ -47,29 +48,30 @@ func transactions() *Experiment {
 		Findings: [][]Finding{
 			{
 				{"70 + 30", true, "moved", "good", "The money has arrived.",
-					"One partition had carried out its half, so both must have voted yes. " +
-						"The new coordinator completes the other half. Until then, checking stays locked."},
-				{"100 + 0", true, "not moved", "good", "The money has stayed.",
-					"Node 3 had never seen the transfer, and after the FENCE it never will. " +
-						"So nobody can have been told “done”, and it is safe to abort."},
+					"One partition had applied its half, so both must have voted yes. The new coordinator " +
+						"completes the other half. Until then, the checking account stays locked."},
+				{"100 + 0", true, "not moved", "good", "The money stays in savings.",
+					"Node 3 had never seen the transfer, and after the FENCE it never will. Ana therefore " +
+						"cannot have been told “done”, and it is safe to abort."},
 			}, {
-				{"70 + 0", false, "30 are lost", "bad", "30 are gone.",
-					"Ana was told “done”, and one partition had carried out its half. It was too late to abort."},
-				{"100 + 0", true, "by luck", "odd", "The money has stayed, by luck.",
-					"Node 3 had never seen the transfer. So this time, aborting was right."},
+				{"70 + 0", false, "30 lost", "bad", "The 30 has vanished.",
+					"Ana was told “done”, and one partition had applied its half. It was too late to abort."},
+				{"100 + 0", true, "by luck", "odd", "The money stays in savings, by luck.",
+					"Node 3 had never seen the transfer, so aborting happened to be correct."},
 			}, {
 				{"70 + 30", true, "by luck", "odd", "The money has arrived, by luck.",
-					"Both partitions had voted yes. So this time, committing was right."},
-				{"70 + 0", false, "30 are lost", "bad", "30 are gone.",
-					"Node 3 had never seen the transfer, so it has no half to carry out."},
+					"Both partitions had voted yes, so committing happened to be correct."},
+				{"70 + 0", false, "30 lost", "bad", "The 30 has vanished.",
+					"Node 3 had never seen the transfer, so it has no half to apply."},
 			},
 		},
-		Moral: "No fixed rule is right in both columns. The outcome is in the logs of the partitions: " +
-			"a transfer is committed exactly if **all of them have voted yes**. " +
-			"So the coordinator needs no log of its own, and any node can take its place. " +
-			"First votes, then the outcome: the field calls it **two-phase commit**.",
+		Moral: "Neither always aborting nor always committing is correct in both columns. The outcome is " +
+			"determined by the partitions' logs: a transfer is committed if and only if **all partitions " +
+			"have voted yes**. The coordinator therefore does not need its own log, and any node can " +
+			"replace it. Collecting votes first and then announcing the outcome is called **two-phase commit**.",
 		Code: []Source{
-			{"internal/cluster/coordinator/recovery.go", "decide", "finds the outcome from the answers to FENCE"},
+			{"internal/cluster/coordinator/recovery.go", "decide", "determines the outcome from the " +
+				"replies to FENCE"},
 			{"internal/cluster/statemachine/participant.go", "Group.vote", "decides whether a partition votes yes"},
 		},
 		Read: []Link{

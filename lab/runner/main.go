@@ -21,7 +21,7 @@ func main() {
 func run(order string) error {
 	var o lab.Order
 	if err := json.Unmarshal([]byte(order), &o); err != nil {
-		return fmt.Errorf("the order cannot be read: %w", err)
+		return fmt.Errorf("cannot parse the order: %w", err)
 	}
 	s, err := lab.Run(&o, world.Run)
 	if err != nil {

@@ -8,6 +8,6 @@ import (
 )
 
 func main() {
-	fmt.Fprintln(os.Stderr, "this program needs the seeded runtime: go run ./lab/serve builds it")
+	fmt.Fprintln(os.Stderr, `this program requires the seeded runtime; use "go run ./lab/serve" to build it`)
 	os.Exit(2)
 }

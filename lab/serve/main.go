@@ -17,10 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/lab/site"
 )
 
-const help = `Thirteen experiments with a distributed database, in your browser. Start it in a checkout of VegaDB:
+const help = `Thirteen experiments with a distributed database, in your browser. Run this in a VegaDB checkout:
 
   go run ./lab/serve                   serve the laboratory on http://127.0.0.1:8400
-  go run ./lab/serve -write dist/lab   write it as files that any web server can host
+  go run ./lab/serve -write dist/lab   write it as static files that any web server can host
 
 `
 
@@ -46,7 +46,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	}
 	l, err := net.Listen("tcp", *addr)
 	if err != nil {
-		return fmt.Errorf("%w (another address: -addr 127.0.0.1:0)", err)
+		return fmt.Errorf("%w (use -addr 127.0.0.1:0 to pick a free port)", err)
 	}
 	defer l.Close()
 	cache, err := os.UserCacheDir()

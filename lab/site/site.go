@@ -22,7 +22,7 @@ var page embed.FS
 
 const (
 	simulatorFile = "lab.wasm.gz"
-	needsCheckout = "the laboratory is built from VegaDB's source: start it in the root of a checkout"
+	needsCheckout = "the laboratory is built from VegaDB's source code; run this command in the root of a checkout"
 )
 
 // Write builds the site from the module in the working directory, and writes it to dir. It reports
@@ -67,7 +67,7 @@ func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
 	}
 	packed := filepath.Join(dir, simulatorFile)
 	if _, err := os.Stat(wasm); err != nil {
-		fmt.Fprintln(progress, "building the simulator for the browser: the first time, this takes some minutes")
+		fmt.Fprintln(progress, "building the simulator for the browser; the first build takes a few minutes")
 	}
 	if err := seeded.BuildWasm(ctx, wasm, lab.RunnerPackage, "mutants"); err != nil {
 		return fmt.Errorf("%w\n%s", err, needsCheckout)

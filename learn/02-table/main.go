@@ -29,5 +29,5 @@ func main() {
 		})
 	}
 	writers.Wait()
-	fmt.Println("8 goroutines have put 10000 keys each, and the table has", len(t.Copy()))
+	fmt.Println("8 goroutines put 10000 keys each; keys in the table:", len(t.Copy()))
 }

@@ -16,7 +16,7 @@ import (
 func main() {
 	log.SetFlags(0)
 	dir := flag.String("dir", "vega-data-learn/06", "the directory for the snapshot and the log")
-	every := flag.Uint64("every", 100, "the number of writes between two snapshots")
+	every := flag.Uint64("every", 100, "the number of writes between snapshots")
 	flag.Parse()
 
 	store, err := snapshot.Open(vfs.OS(), *dir, *every)
@@ -30,5 +30,5 @@ func main() {
 			log.Fatal(reply)
 		}
 	}
-	log.Println("250 writes are done; ending without Close, as in a crash")
+	log.Println("finished 250 writes; exiting without Close, as in a crash")
 }

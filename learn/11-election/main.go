@@ -20,19 +20,19 @@ func parts() raft.Parts {
 func main() {
 	hang.Watch()
 	log.SetFlags(0)
-	seed := flag.Uint64("seed", 1, "each seed gives a different run")
+	seed := flag.Uint64("seed", 1, "random seed; each seed produces a different run")
 	flag.Parse()
 
 	result := raftgrader.Demonstrate(parts(), *seed)
 	fmt.Print(result.Story(200))
-	title := "The leader is cut off, and comes back"
+	title := "The leader is isolated and then reconnects"
 	if result.Rule != "" {
 		title = result.Rule
 		fmt.Println("Broken rule:", result.Rule, result.Detail)
 	}
 	address, err := result.Save("learn/11-election/run.html", title)
 	if err != nil {
-		log.Fatalf("run this command in the top folder of the repository: %v", err)
+		log.Fatalf("run this command from the root of the repository: %v", err)
 	}
 	fmt.Println("Diagram:", address)
 }

@@ -21,8 +21,8 @@ import (
 func main() {
 	log.SetFlags(0)
 	list := flag.String("nodes", "127.0.0.1:7101,127.0.0.1:7201,127.0.0.1:7301", "the addresses of all nodes")
-	number := flag.Int("node", 0, "be this node of the list, counted from 1")
-	dir := flag.String("dir", "vega-data-learn/13", "the directory in which each node creates its own")
+	number := flag.Int("node", 0, "run as this node from -nodes, counting from 1")
+	dir := flag.String("dir", "vega-data-learn/13", "the directory in which each node creates its data directory")
 	flag.Parse()
 
 	nodes := strings.Split(*list, ",")

@@ -76,7 +76,8 @@ func main() {
 		log.Fatalln(result.Rule, result.Detail)
 	}
 
-	fmt.Println("Ana adds milk. Node 1 is cut off. Ana adds eggs at node 1, and Ben adds tea at node 3. The cut heals.")
+	fmt.Println("Ana adds milk. Node 1 is isolated. Ana adds eggs on node 1, and Ben adds tea on node 3. " +
+		"The network heals.")
 	const row = "%-6s%-17v%-7v%-22v%v\n"
 	fmt.Printf(row, "node", "last write wins", "items", "versions", "counter")
 	for id, n := range s.nodes[1:] {
@@ -85,7 +86,8 @@ func main() {
 	if err := os.MkdirAll("vega-data-learn", 0o755); err != nil {
 		log.Fatal(err)
 	}
-	if _, err := result.Save(diagram, "The cart at each node: last write wins, and below it the versions"); err != nil {
+	if _, err := result.Save(diagram, "The cart on each node: last write wins, with the "+
+		"versions below it"); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println("Open", diagram, "to see the run.")

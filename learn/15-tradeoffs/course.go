@@ -55,7 +55,7 @@ func runCourse(name string, newStore func(*clients) cartStore) (*history, error)
 	// real run.
 	plan := simulator.Plan{Seed: 1, Nodes: nodes, Ticks: warmUp}
 	if result := simulator.Run(plan, build); result.Rule != "" || s.leader() == 0 {
-		return nil, fmt.Errorf("%s does not start. Do the tests of steps 11 to 14 pass? %s", name, result.Detail)
+		return nil, fmt.Errorf("%s failed to start. Do the tests for steps 11 to 14 pass? %s", name, result.Detail)
 	}
 	nodeOf := []int{ana: s.leader(), ben: s.leader()%nodes + 1}
 
@@ -75,7 +75,7 @@ func runCourse(name string, newStore func(*clients) cartStore) (*history, error)
 	add(requests*interval+recovery, simulator.Request, nodeOf[ben], finalRead)
 	plan.Calm = int(timeout / tick)
 	if result := simulator.Run(plan, build); result.Rule != "" || !c.finished {
-		return nil, fmt.Errorf("%s does not recover. Do the tests of steps 11 to 14 pass? %s", name, result.Detail)
+		return nil, fmt.Errorf("%s failed to recover. Do the tests for steps 11 to 14 pass? %s", name, result.Detail)
 	}
 	return &c.history, nil
 }

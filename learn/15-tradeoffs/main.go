@@ -25,7 +25,7 @@ func main() {
 func run() error {
 	text, err := os.ReadFile(predictionFile)
 	if err != nil {
-		return fmt.Errorf("run this command in the top folder of the repository: %w", err)
+		return fmt.Errorf("run this command from the root of the repository: %w", err)
 	}
 	prediction, err := parsePrediction(string(text))
 	if err != nil {

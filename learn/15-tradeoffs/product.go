@@ -46,7 +46,7 @@ func runProduct() ([]*history, error) {
 	defer c.close()
 	leader, err := c.start()
 	if err != nil {
-		return nil, fmt.Errorf("VegaDB does not start: %w", err)
+		return nil, fmt.Errorf("VegaDB failed to start: %w", err)
 	}
 	hostOf := []string{ana: hosts[leader], ben: hosts[(leader+1)%nodes]}
 	machine := c.network.Start(clientHost)
@@ -87,7 +87,7 @@ func runProduct() ([]*history, error) {
 	for _, h := range histories {
 		h.final, err = conn.do(startTimeout, "GET", h.store)
 		if err != nil {
-			return nil, fmt.Errorf("the final read of VegaDB failed: %w", err)
+			return nil, fmt.Errorf("the final read from VegaDB failed: %w", err)
 		}
 	}
 	return histories, nil

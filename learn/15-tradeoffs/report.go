@@ -97,7 +97,7 @@ func picture(histories []*history) string {
 	fmt.Fprintf(&b, `<rect x="%d" y="16" width="%d" height="%d" fill="var(--bad)" opacity=".1"/>`,
 		left+cutAt*pace, (healAt-cutAt)*pace, bottom-16)
 	text(left, 36, "time →")
-	text(left+cutAt*pace+8, 36, fmt.Sprint("Ana's node is cut off for ", (healAt-cutAt)*interval))
+	text(left+cutAt*pace+8, 36, fmt.Sprint("Ana's node is isolated for ", (healAt-cutAt)*interval))
 	for i, h := range histories {
 		y := top + i*rowHeight
 		fmt.Fprintf(&b, `<path d="M12 %dH%d" stroke="var(--line)"/>`, y-8, width-12)

@@ -40,15 +40,16 @@ func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	}
 	for i, h := range histories {
 		if got := h.problems(); got != want[i] {
-			t.Errorf("%s has the problems %q; want %q", h.store, got, want[i])
+			t.Errorf("%s: problems = %q; want %q", h.store, got, want[i])
 		}
 		for r := range request(cutAt) {
 			if got := h.outcome(r); got != good {
-				t.Errorf("%s: request %d comes before the cut, but is %s", h.store, r, outcomeNames[got])
+				t.Errorf("%s: request %d precedes the partition, but its outcome is %s; want good",
+					h.store, r, outcomeNames[got])
 			}
 		}
 		if !h.answers[healAt-1].ok {
-			t.Errorf("%s: Ben got no answer at the end of the cut, although his side has a majority", h.store)
+			t.Errorf("%s: Ben's last request during the partition failed, although his side has a majority", h.store)
 		}
 		if !strings.Contains(string(form), "\n"+h.store+":") {
 			t.Errorf("prediction.txt has no line for %s", h.store)
@@ -87,6 +88,6 @@ func TestTable_JudgesThePrediction(t *testing.T) {
 		}
 	}
 	if _, err := parsePrediction("a: slow"); err == nil {
-		t.Error("a prediction with an unknown word was accepted")
+		t.Error("parsePrediction accepted an unknown word; want an error")
 	}
 }

@@ -32,7 +32,7 @@ func main() {
 	}
 	address, err := result.Save("learn/16-raft-snapshots/run.html", title)
 	if err != nil {
-		log.Fatalf("run this command in the top folder of the repository: %v", err)
+		log.Fatalf("run this command from the root of the repository: %v", err)
 	}
 	fmt.Println("Diagram:", address)
 }

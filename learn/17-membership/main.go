@@ -25,7 +25,7 @@ func parts() raft.Parts {
 func main() {
 	hang.Watch()
 	log.SetFlags(0)
-	seed := flag.Uint64("seed", 1, "each seed gives a different run")
+	seed := flag.Uint64("seed", 1, "random seed; each seed produces a different run")
 	flag.Parse()
 
 	result := raftgrader.Demonstrate(parts(), *seed)
@@ -37,7 +37,7 @@ func main() {
 	}
 	address, err := result.Save("learn/17-membership/run.html", title)
 	if err != nil {
-		log.Fatalf("run this command in the top folder of the repository: %v", err)
+		log.Fatalf("run this command from the root of the repository: %v", err)
 	}
 	fmt.Println("Diagram:", address)
 }

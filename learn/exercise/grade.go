@@ -20,10 +20,10 @@ const maxReportLines = 12
 // given numbers, or all steps if there are none, and returns an error unless they all pass.
 func grade(dir string, numbers []string, out io.Writer) error {
 	if isHandout() {
-		return fmt.Errorf("%w: grade in the full repository", errHandout)
+		return fmt.Errorf("%w: run grade in the full repository", errHandout)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "learn")); err != nil {
-		return fmt.Errorf("give the top folder of the student's handout: %w", err)
+		return fmt.Errorf("DIR must be the root directory of the student's handout: %w", err)
 	}
 	for _, s := range steps {
 		if s.isOut() {
@@ -61,7 +61,7 @@ func grade(dir string, numbers []string, out io.Writer) error {
 	}
 	fmt.Fprintf(out, "%d of %d steps pass\n", len(chosen)-failed, len(chosen))
 	if failed > 0 {
-		return errors.New("some steps fail")
+		return errors.New("some steps failed")
 	}
 	return nil
 }

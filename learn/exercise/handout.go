@@ -21,9 +21,9 @@ var errHandout = errors.New("this is a handout, which has no solutions")
 // handout. VegaDB itself is included because the course pages link to it and the projects modify
 // it. Everything else is omitted, including the Git history and any notes or submissions that a
 // teacher keeps in the root directory.
-var handoutEntries = strings.Fields(`go.mod go.sum *.go README.md CONTRIBUTING.md CHANGELOG.md LICENSE Makefile
-	SECURITY.md .github findings
-	.gitignore bench client cmd docs examples internal lab learn packaging scripts sim test vegadbtest`)
+var handoutEntries = strings.Fields("go.mod go.sum *.go README.md CONTRIBUTING.md CHANGELOG.md LICENSE " +
+	"Makefile SECURITY.md .github findings .gitignore biome.json bench client cmd docs examples internal " +
+	"lab learn packaging scripts sim test vegadbtest")
 
 func isHandout() bool {
 	_, err := os.Stat(handoutMarker)
@@ -60,18 +60,19 @@ func makeHandout(dir string, out io.Writer) error {
 		return err
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		return fmt.Errorf("a handout needs a new folder: %w", err)
+		return fmt.Errorf("cannot create a new directory for the handout: %w", err)
 	}
 	for _, path := range paths {
 		if err := copyToHandout(path, dir); err != nil {
 			return errors.Join(err, os.RemoveAll(dir))
 		}
 	}
-	const note = "This copy of the course has stubs in place of the solutions. Start with README.md in this folder.\n"
+	const note = "This copy of the course has stubs in place of the solutions. Start with README.md in " +
+		"this directory.\n"
 	if err := os.WriteFile(filepath.Join(dir, handoutMarker), []byte(note), 0o644); err != nil {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
-	fmt.Fprintf(out, "The handout is in %s. It has %d exercises, and no solutions.\n", dir, len(steps))
+	fmt.Fprintf(out, "Created the handout in %s, with %d exercises and no solutions.\n", dir, len(steps))
 	return nil
 }
 
@@ -131,5 +132,5 @@ func copyToHandout(path, dir string) error {
 }
 
 func (s step) errStillOut() error {
-	return fmt.Errorf("step %d has your own version. First run: go run ./learn/exercise %[1]d restore", s.Number)
+	return fmt.Errorf("step %d contains your own version. First run: go run ./learn/exercise %[1]d restore", s.Number)
 }

@@ -26,13 +26,13 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 	}
 	mustRun(t, "handout", "handout")
 	if err := run([]string{"handout", "handout"}, io.Discard); err == nil {
-		t.Error("a second handout has overwritten the first")
+		t.Error("creating a handout in an existing directory succeeded, want an error")
 	}
 
 	var everything []byte
 	err := filepath.WalkDir("handout", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && strings.Contains(path, "solution") {
-			t.Errorf("the handout contains %s", path)
+			t.Errorf("the handout contains %s, want no solution files", path)
 		}
 		if err == nil && !entry.IsDir() {
 			everything = append(everything, read(t, path)...)
@@ -44,7 +44,7 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 	}
 	for _, name := range secrets {
 		if _, err := os.Stat(filepath.Join("handout", name)); err == nil {
-			t.Errorf("the handout contains %s", name)
+			t.Errorf("the handout contains %s, want it to be omitted", name)
 		}
 	}
 	for _, s := range steps {
@@ -62,13 +62,15 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 			}
 		}
 		if lines == 0 || found > lines/2 {
-			t.Errorf("step %d: the handout contains %d of the %d long lines of the solution", s.Number, found, lines)
+			t.Errorf("step %d: the handout contains %d of the solution's %d long lines, want at most half",
+				s.Number, found, lines)
 		}
 	}
 
 	t.Chdir("handout")
 	if got := mustRun(t, "7"); !strings.Contains(got, "already in place") {
-		t.Errorf("in a handout, exercise 7 printed:\n%s", got)
+		t.Errorf("in a handout, exercise 7 printed the following, want a note that the stub is "+
+			"already in place:\n%s", got)
 	}
 	if err := run([]string{"7", "solution"}, io.Discard); err != errHandout {
 		t.Errorf("in a handout, exercise 7 solution returned %v; want %v", err, errHandout)
@@ -94,7 +96,7 @@ func TestGrade_RunsTheTeachersTestsOnTheStudentsCode(t *testing.T) {
 		"step  1  FAIL", "big-endian", "step  2  pass", "exited before", "1 of 3 steps pass",
 	} {
 		if err == nil || !strings.Contains(out.String(), want) {
-			t.Fatalf("want an error and a report with %q, and got %v:\n%s", want, err, &out)
+			t.Fatalf("grade returned %v, want an error and a report containing %q; report:\n%s", err, want, &out)
 		}
 	}
 }

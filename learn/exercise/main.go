@@ -52,7 +52,7 @@ func run(args []string, out io.Writer) error {
 		return errUsage
 	}
 	if _, err := os.Stat(steps[0].path(".")); err != nil {
-		return fmt.Errorf("run this command in the top folder of the repository: %w", err)
+		return fmt.Errorf("run this command from the root directory of the repository: %w", err)
 	}
 	switch {
 	case args[0] == "handout" && len(args) == 2:
@@ -87,7 +87,8 @@ func findStep(number string) (step, error) {
 			return s, nil
 		}
 	}
-	return step{}, fmt.Errorf("the steps with an exercise are 1 to %d\n%w", steps[len(steps)-1].Number, errUsage)
+	return step{}, fmt.Errorf("no such exercise: choose a step from 1 to %d that has one\n%w",
+		steps[len(steps)-1].Number, errUsage)
 }
 
 // path returns the path of a file in the step's directory.
@@ -106,8 +107,8 @@ func (s step) isOut() bool {
 // cannot lose it.
 func (s step) takeOut(out io.Writer) error {
 	if s.isOut() {
-		return fmt.Errorf("the heart of step %d is out already, and nothing was changed.\n"+
-			"To begin again, first run: go run ./learn/exercise %[1]d restore", s.Number)
+		return fmt.Errorf("step %d is already in progress, so nothing was changed.\n"+
+			"To start over, first run: go run ./learn/exercise %[1]d restore", s.Number)
 	}
 	source, err := os.ReadFile(s.path(s.File))
 	if err != nil {
@@ -124,11 +125,12 @@ func (s step) takeOut(out io.Writer) error {
 		return err
 	}
 	s.printTask(out)
-	fmt.Fprintf(out, "  look it up:  go run ./learn/exercise %d solution\n", s.Number)
-	fmt.Fprintf(out, "  put it back: go run ./learn/exercise %d restore\n", s.Number)
+	fmt.Fprintf(out, "  solution: go run ./learn/exercise %d solution\n", s.Number)
+	fmt.Fprintf(out, "  restore:  go run ./learn/exercise %d restore\n", s.Number)
 	for _, earlier := range steps {
 		if earlier.Number < s.Number && earlier.isOut() {
-			fmt.Fprintf(out, "Step %d has your version. Later steps may need it, so its test should pass.\n",
+			fmt.Fprintf(out, "Step %d still uses your version. Later steps may depend on it, so make sure "+
+				"that its tests pass.\n",
 				earlier.Number)
 		}
 	}
@@ -151,7 +153,7 @@ func (s step) stub(source []byte) ([]byte, error) {
 
 func (s step) printTask(out io.Writer) {
 	fmt.Fprintf(out, "Write %s in %s.\n", cmp.Or(s.Function, "the functions"), s.path(s.File))
-	fmt.Fprintf(out, "  test it:     go test ./learn/%s/...\n", s.Folder)
+	fmt.Fprintf(out, "  test:     go test ./learn/%s/...\n", s.Folder)
 }
 
 func (s step) printSolution(out io.Writer) error {
@@ -176,7 +178,7 @@ func (s step) printSolution(out io.Writer) error {
 func (s step) restore(out io.Writer) error {
 	original, err := os.ReadFile(s.path("solution.txt"))
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("the heart of step %d is not out, and nothing was changed", s.Number)
+		return fmt.Errorf("step %d is not in progress, so there is nothing to restore", s.Number)
 	}
 	if err != nil {
 		return err
@@ -190,7 +192,7 @@ func (s step) restore(out io.Writer) error {
 		name := s.path(fmt.Sprintf("attempt-%d.txt", n))
 		err := createFile(name, attempt)
 		if err == nil {
-			fmt.Fprintln(out, "Your version is now in", name)
+			fmt.Fprintln(out, "Your version was saved as", name)
 			break
 		}
 		if !errors.Is(err, os.ErrExist) {
@@ -200,7 +202,7 @@ func (s step) restore(out io.Writer) error {
 	if err := os.WriteFile(s.path(s.File), original, 0o644); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "The original is back in", s.path(s.File))
+	fmt.Fprintln(out, "Restored the original", s.path(s.File))
 	return os.Remove(s.path("solution.txt"))
 }
 

@@ -73,7 +73,7 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		10: "An array starts with",
 		11: "must start an election",
 		12: "must send an Append",
-		13: "must be on the disk",
+		13: "must be on disk",
 		14: "must send its state to exactly one other node",
 		16: "at most MaxApplied applied entries",
 		17: "peers must be all other members",
@@ -92,7 +92,7 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		mustRun(t, number)
 		hollow := read(t, file)
 		if formatted, err := format.Source(hollow); err != nil || !bytes.Equal(formatted, hollow) {
-			t.Errorf("step %d: gofmt would change the file with the hint (%v)", s.Number, err)
+			t.Errorf("step %d: the stubbed file is not gofmt-formatted (error: %v)", s.Number, err)
 		}
 
 		// The overlay makes the compiler read the stubbed file without modifying the real tree.
@@ -106,16 +106,17 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		text := string(output)
 		if err == nil || !strings.Contains(text, advice[s.Number]) || strings.Contains(text, "panic") ||
 			strings.Contains(text, "build failed") || strings.Contains(text, "# github.com") {
-			t.Errorf("step %d: want a failure with the advice %q, and got %v:\n%s",
-				s.Number, advice[s.Number], err, text)
+			t.Errorf("step %d: go test returned %v, want a failure with the advice %q; output:\n%s",
+				s.Number, err, advice[s.Number], text)
 		}
 
 		if got := mustRun(t, number, "solution"); got != solution || !bytes.Contains(original, []byte(got)) {
-			t.Errorf("step %d: the solution is\n%s", s.Number, got)
+			t.Errorf("step %d: the solution subcommand printed the following, want the original solution:\n%s",
+				s.Number, got)
 		}
 		mustRun(t, number, "restore")
 		if !bytes.Equal(read(t, file), original) {
-			t.Errorf("step %d: restore has not brought back the original", s.Number)
+			t.Errorf("step %d: the file differs from the original after restore", s.Number)
 		}
 	}
 }
@@ -124,8 +125,8 @@ func TestExercise_NamesEarlierStepsThatAreStillOut(t *testing.T) {
 	inCopy(t)
 	mustRun(t, "1")
 	mustRun(t, "4")
-	if got := mustRun(t, "3"); !strings.Contains(got, "Step 1 has your version") || strings.Contains(got, "Step 4") {
-		t.Errorf("exercise 3 printed:\n%s", got)
+	if got := mustRun(t, "3"); !strings.Contains(got, "Step 1 still uses your") || strings.Contains(got, "Step 4") {
+		t.Errorf("exercise 3 printed the following, want a reminder about step 1 but not step 4:\n%s", got)
 	}
 }
 
@@ -139,7 +140,7 @@ func TestExercise_RestoresAFileThatWasDeleted(t *testing.T) {
 	}
 	mustRun(t, "1", "restore")
 	if !bytes.Equal(read(t, file), original) {
-		t.Error("restore has not brought back the original")
+		t.Error("the file differs from the original after restore")
 	}
 }
 
@@ -153,22 +154,23 @@ func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
 		mustRun(t, "3")
 		write(t, file, []byte(work))
 		err := run([]string{"3"}, io.Discard)
-		if err == nil || !strings.Contains(err.Error(), "out already") || string(read(t, file)) != work {
-			t.Fatalf("taking the heart out twice: %v", err)
+		if err == nil || !strings.Contains(err.Error(), "already in progress") || string(read(t, file)) != work {
+			t.Fatalf(`starting the exercise twice returned %v, want an "already in progress" error and `+
+				"an unchanged file", err)
 		}
-		_, name, _ := strings.Cut(mustRun(t, "3", "restore"), "Your version is now in ")
+		_, name, _ := strings.Cut(mustRun(t, "3", "restore"), "Your version was saved as ")
 		name, _, _ = strings.Cut(name, "\n")
 		if string(read(t, name)) != work || !bytes.Equal(read(t, file), original) {
-			t.Fatalf("restore has not moved the work to %s", name)
+			t.Fatalf("after restore, want the student's work in %s and the original file back in place", name)
 		}
 		kept = append(kept, name)
 	}
 	if kept[0] == kept[1] {
-		t.Errorf("the second attempt has overwritten the first one, in %s", kept[0])
+		t.Errorf("both attempts were saved as %s, want different files", kept[0])
 	}
 	for _, args := range [][]string{{"3", "restore"}, {}, {"0"}, {"99"}, {"3", "undo"}} {
 		if err := run(args, io.Discard); err == nil || !bytes.Equal(read(t, file), original) {
-			t.Errorf("exercise %v: %v", args, err)
+			t.Errorf("exercise %v returned %v, want an error and an unchanged file", args, err)
 		}
 	}
 }

@@ -22,17 +22,17 @@ var mistakes = []mistake{
 	{"1", "allocates before the check", "Check the length before you allocate", []string{
 		"	if length > MaxFrameBytes {", "	payload := make([]byte, length)\n	if length > MaxFrameBytes {",
 		"	payload := make([]byte, length)\n	_, err", "	_, err"}},
-	{"1", "takes every error for the end", "A timeout is not the end", []string{
+	{"1", "treats every error as the end of the stream", "A timeout is not the end", []string{
 		"if errors.Is(err, io.EOF) {", "if err != nil {"}},
 	{"1", "reuses one buffer", "Allocate a new slice", []string{
 		"make([]byte, length)", "shared[:length]", "// WriteFrame writes", "var shared [MaxFrameBytes]byte\n\n//"}},
 	{"2", "returns the deleted value", "A Delete returns OK without a value", []string{
 		"delete(t.values, request.Key)\n		return protocol.Reply{Status: protocol.OK}",
 		"defer delete(t.values, request.Key)\n		return protocol.Reply{Status: protocol.OK, Value: t.values[request.Key]}"}},
-	{"3", "has no deadline for writing", "Writing needs the deadline too", []string{"SetDeadline", "SetReadDeadline"}},
-	{"3", "ignores an error of the write", "return the error of WriteFrame", []string{
+	{"3", "sets no write deadline", "Writing needs the deadline too", []string{"SetDeadline", "SetReadDeadline"}},
+	{"3", "ignores a write error", "return the error of WriteFrame", []string{
 		"reply.Encode()); err != nil", "reply.Encode()); false"}},
-	{"3", "takes half a frame for a clean end", "Only io.EOF is a clean end", []string{
+	{"3", "treats a partial frame as a clean end", "Only io.EOF is a clean end", []string{
 		"errors.Is(err, io.EOF)", "err == io.EOF || err == io.ErrUnexpectedEOF"}},
 	{"3", "executes requests concurrently", "Finish each request before", []string{
 		"reply = store.Do(request)\n		}",
@@ -45,7 +45,7 @@ var mistakes = []mistake{
 			reply, err = c.exchange(request)
 		}
 		`}},
-	{"4", "is unsure only after a timeout", "That is Unknown", []string{
+	{"4", "returns Unknown only after a timeout", "That is Unknown", []string{
 		"return protocol.Failure(protocol.Unknown, err)", `if e, ok := err.(net.Error); !ok || !e.Timeout() {
 			return protocol.Failure(protocol.Refused, err)
 		}
@@ -79,7 +79,7 @@ var mistakes = []mistake{
 		"deadline := time.Now().Add(r.timeout)", "left := r.timeout",
 		"time.Now().After(deadline)", "left <= 0", "time.Sleep(retryPause)",
 		"time.Sleep(retryPause)\nleft -= retryPause"}},
-	{"8", "repeats a read forever", "stop after r.timeout", []string{
+	{"8", "retries a read forever", "stop after r.timeout", []string{
 		"time.Now().After(deadline)", "(reply.Status == protocol.Refused && time.Now().After(deadline))"}},
 	{"8", "sleeps before the first attempt", "Sleep only between two attempts", []string{
 		"		time.Sleep(retryPause)\n", "", "		reply := route", "time.Sleep(retryPause)\nreply := route"}},
@@ -94,7 +94,7 @@ var mistakes = []mistake{
 		"func() {}"}},
 	{"9", "executes a write twice", "Do not repeat it", []string{
 		"return result.(protocol.Reply)", "_ = result\nreturn r.table.Do(request)"}},
-	{"10", "collects an endless line", "a line that never ends", []string{"r.ReadSlice(", "r.ReadBytes("}},
+	{"10", "buffers an endless line", "a line that never ends", []string{"r.ReadSlice(", "r.ReadBytes("}},
 	{"10", "reads a word with one Read", "one at a time", []string{"io.ReadFull(r, buffer)", "r.Read(buffer)"}},
 	{"10", "accepts a negative length", "not negative", []string{" || length < 0", ""}},
 	{"10", "copies a line break into an error", "would end the error early", []string{
@@ -122,7 +122,8 @@ func TestSteps_CatchPlausibleMistakes(t *testing.T) {
 			s.Folder = filepath.Join(s.Folder, filepath.Dir(s.File))
 			s.File = filepath.Base(s.File)
 			if problem, err := s.grade(student); err != nil || !strings.Contains(problem, m.advice) {
-				t.Errorf("want a failure with the advice %q, and got %v:\n%s", m.advice, err, problem)
+				t.Errorf("grade returned the error %v, want a test failure with the advice %q; report:\n%s",
+					err, m.advice, problem)
 			}
 		})
 	}
@@ -184,7 +185,7 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 			}
 			for _, want := range []string{"does not return", h.advice, s.File, "." + s.Function + "\n"} {
 				if !strings.Contains(problem, want) {
-					t.Errorf("the report lacks %q:\n%s", want, problem)
+					t.Errorf("the report does not contain %q:\n%s", want, problem)
 				}
 			}
 		})

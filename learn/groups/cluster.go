@@ -177,7 +177,7 @@ func (c *Cluster[Op, Reply]) Receive(from, to int, message any) {
 		c.send(to, from, response[Op, Reply]{m, reply, repeated})
 	case response[Op, Reply]:
 		if m.call.sender != c.drivers[to] {
-			c.world.Note("discarded, because its receiver has crashed since")
+			c.world.Note("discarded, because the driver has crashed since it sent the operation")
 			return
 		}
 		m.call.sender.Receive(from, m.call.op.Clone(), m.reply.Clone())

@@ -73,8 +73,9 @@ func (c *Cluster[Op, Reply]) replay(group int) Group[Op, Reply] {
 	for i := range l.entries {
 		e := &l.entries[i]
 		if reply := replica.Apply(e.op.Clone()); !reflect.DeepEqual(&reply, &e.reply) {
-			c.world.Fail(RuleReplay, "Group %d replied \"%v\" to \"%v\", but a replica that replayed its log replied "+
-				"\"%v\". Does Apply depend on a global variable, a clock, random numbers or the order of a map?",
+			c.world.Fail(RuleReplay, `Group %d replied "%v" to "%v", but a replica that replayed its log `+
+				`replied "%v". Does Apply depend on a global variable, a clock, random numbers or map `+
+				"iteration order?",
 				group, e.reply, e.op, reply)
 			break
 		}

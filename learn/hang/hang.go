@@ -134,12 +134,13 @@ func (w *watcher) sample(goroutines []goroutine, cpu time.Duration, heap uint64)
 		w.calls[call] = u
 		switch {
 		case u.cpu >= maxCPU, u.cpu >= maxSpin && !u.hasWaited:
-			return fmt.Sprintf("One call has taken %.0fs of CPU time. Is there an endless loop?", u.cpu.Seconds())
+			return fmt.Sprintf("A single call has used %.0fs of CPU time. Is there an endless loop?", u.cpu.Seconds())
 		case heap > u.heapAtStart+maxHeapGrowth:
-			return fmt.Sprintf("One call has filled %d MiB of memory. Is there an endless loop?", maxHeapGrowth>>20)
+			return fmt.Sprintf("Memory use has grown by %d MiB during a single call. Is there an endless "+
+				"loop that allocates memory?", maxHeapGrowth>>20)
 		case u.blocked >= maxBlocked:
-			return fmt.Sprintf("One call has waited for %v. Is there a deadlock, such as a lock that is taken "+
-				"twice, or an endless loop that sleeps?", maxBlocked)
+			return fmt.Sprintf("A single call has been blocked for %v. Is there a deadlock, such as a "+
+				"mutex that is locked twice, or an endless loop that sleeps?", maxBlocked)
 		}
 	}
 	return ""

@@ -56,7 +56,7 @@ func TestWatcher_TellsAStuckCallFromASlowMachine(t *testing.T) {
 			got = w.sample([]goroutine{{"1", c.state, frames}, {"2", c.other, nil}}, c.cpu, i*c.growth)
 		}
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
-			t.Errorf("%s: the report is %q, want %q", c.name, got, c.want)
+			t.Errorf("%s: sample() = %q, want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestOtherGoroutines_ParsesTheStacksOfThisVersionOfGo(t *testing.T) {
 			return len(g.frames) > 0 && g.frames[0].function == "hang.receive"
 		})
 		if i < 0 || all[i].canRun() || !strings.Contains(all[i].frames[0].place, "learn/hang/hang_test.go:") {
-			t.Errorf("got %v, want a goroutine that waits in receive", all)
+			t.Errorf("otherGoroutines() = %v, want a goroutine that is blocked in receive", all)
 		}
 	})
 }

@@ -86,7 +86,8 @@ func KillNodes(t *testing.T) {
 	lost, report := c.check()
 	t.Log(report)
 	if len(lost) > 0 || report.Verdict != history.Legal {
-		t.Errorf("lost keys: %v; the checker's verdict: %s", lost, report.Verdict)
+		t.Errorf("lost keys = %v, linearizability verdict = %s; want no lost keys and a legal history",
+			lost, report.Verdict)
 	}
 }
 
@@ -100,7 +101,8 @@ func EraseDisks(t *testing.T) {
 	}
 	c.start(0, 1, 2)
 	if lost, report := c.check(); len(lost) != len(c.acknowledged) || report.Verdict != history.Illegal {
-		t.Errorf("%d of %d keys count as lost, and the checker reports: %v", len(lost), len(c.acknowledged), report)
+		t.Errorf("%d of %d keys were reported lost, want all of them and an illegal history; checker report: %v",
+			len(lost), len(c.acknowledged), report)
 	}
 }
 
@@ -172,7 +174,7 @@ func (c *testCluster) kill(nodes ...int) {
 			<-c.ended[i]
 			// The exit code is -1 if the process was terminated by a signal.
 			if code := cmd.ProcessState.ExitCode(); code >= 0 && runtime.GOOS != "windows" {
-				c.t.Errorf("node %d had ended by itself, with the code %d", i+1, code)
+				c.t.Errorf("node %d exited with code %d before it was killed", i+1, code)
 			}
 			c.processes[i] = nil
 			c.ended[i] = nil
@@ -187,7 +189,7 @@ func (c *testCluster) eventually(what string, holds func() bool) {
 		for i, ended := range c.ended {
 			select {
 			case <-ended:
-				c.t.Fatalf("node %d has stopped. Its last output is above.", i+1)
+				c.t.Fatalf("node %d exited unexpectedly. See its output above.", i+1)
 			default:
 			}
 		}
@@ -242,7 +244,7 @@ func (c *testCluster) writeOnce(store protocol.Store, partition int) bool {
 	reply := store.Do(protocol.Request{Op: protocol.Put, Key: key, Value: key})
 	call.End(forChecker(reply))
 	if reply.Status == protocol.Invalid {
-		c.t.Fatalf("a valid Put returned: %v.\nMake the tests of package cluster pass first.", reply)
+		c.t.Fatalf("a valid Put returned %v.\nMake sure that the tests in package cluster pass first.", reply)
 	}
 	if reply.Status == protocol.OK {
 		c.acknowledged = append(c.acknowledged, key)
@@ -273,7 +275,7 @@ func (c *testCluster) awaitProgress() {
 // write and a read.
 func (c *testCluster) leaderOf(partition int) (node int) {
 	clients := []protocol.Store{c.connect(c.nodes[0]), c.connect(c.nodes[1]), c.connect(c.nodes[2])}
-	c.eventually("a node leads", func() bool {
+	c.eventually("a node becomes the leader", func() bool {
 		node = (node + 1) % 3
 		read := protocol.Request{Op: protocol.Get, Key: c.newKey(partition)}
 		return c.writeOnce(clients[node], partition) && clients[node].Do(read).Executed()

@@ -18,7 +18,7 @@ const (
 var (
 	ErrNoLeader  = errors.New("no leader is known")
 	ErrNotLeader = errors.New("this node is not the leader")
-	ErrTimeout   = errors.New("no majority has answered in time")
+	ErrTimeout   = errors.New("timed out waiting for a majority")
 )
 
 // session sends one write at a time. It retries the write with the same Seq until it receives the

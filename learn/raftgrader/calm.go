@@ -42,8 +42,8 @@ func (c *cluster) checkCalm(n *node) {
 		*p = calm{leader: n.ID, term: n.Term, since: c.Now(), hasRead: c.parts.Reads == nil}
 	}
 	if p.leader != 0 && (n.Term != p.term || n.Leader != p.leader) {
-		c.Fail(RuleKeepLeader, "All nodes followed node %d in term %d, on a perfect network. Then node %d "+
-			"stopped following it.", p.leader, p.term, n.ID)
+		c.Fail(RuleKeepLeader, "All nodes were following node %d in term %d on a perfect network, but then "+
+			"node %d stopped following it.", p.leader, p.term, n.ID)
 	}
 	switch {
 	case n.ID != p.leader || p.reading:
@@ -75,31 +75,34 @@ func (c *cluster) Finish() {
 		c.finish(c)
 	case c.scripted:
 		if c.unanswered > 0 {
-			c.Fail(RuleReadAnswer, "The leader's messages were lost for a moment, and it never answered the read. "+
-				"It must ask again, and must commit an entry of its term even if no client writes.")
+			c.Fail(RuleReadAnswer, "The leader's messages were lost for a moment, and it never served the "+
+				"read. It must resend Confirm, and it must commit an entry from its own term even if "+
+				"no client writes.")
 		}
 	case c.parts.Membership != nil:
 		c.finishMembership()
 	case p.leader == 0:
-		c.Fail(RuleElect, "After %d ticks without a fault, there is no leader that all nodes follow. They have "+
-			"started %d elections. Does every attempt have a new, random timeout? Does a candidate try again?",
+		c.Fail(RuleElect, "After %d ticks without faults, the nodes still do not agree on a leader. They "+
+			"have started %d elections. Does each election use a new random timeout? Does a candidate try "+
+			"again when it times out?",
 			calmTicks, c.elections)
 	case !p.hasRead:
 		n := c.nodes[p.leader]
-		hint := "Does Start send Confirm, do the followers answer it, and does Ready return the read's ID?"
+		hint := "Does Start send Confirm, do the followers reply to it, and does Ready return the read's ID?"
 		if n.Log[n.LastIndex()].Term != n.Term {
-			hint = "It has no entry of its own term to commit, so it must propose an empty command."
+			hint = "It has no entry from its own term to commit, so it must propose an empty command."
 		}
-		c.Fail(RuleReadAnswer, "Node %d has led term %d for %d ticks on a perfect network, and has answered no "+
-			"read. Its log is %s, and its commit index is %d. %s",
+		c.Fail(RuleReadAnswer, "Node %d has been the leader of term %d for %d ticks on a perfect network, "+
+			"but has not served a read. Its log is %s and its commit index is %d. %s",
 			n.ID, n.Term, c.Now()-p.since, show(n.Log), n.Commit, hint)
 	default:
 		logs := ""
 		for _, n := range c.nodes[1:] {
-			logs += fmt.Sprintf(" Node %d has %s and the commit index %d.", n.ID, show(n.Log), n.Commit)
+			logs += fmt.Sprintf(" Node %d has the log %s and commit index %d.", n.ID, show(n.Log), n.Commit)
 		}
-		c.Fail(RuleReplicate, "Node %d has led for %d ticks on a perfect network, and index %d is still not "+
-			"committed everywhere.%s Does the leader keep sending, go back after a refusal, and pass on its "+
-			"commit index even when it has no entries to send?", p.leader, c.Now()-p.since, p.index, logs)
+		c.Fail(RuleReplicate, "Node %d has been the leader for %d ticks on a perfect network, but index %d "+
+			"is still not committed on all nodes.%s Does the leader keep sending, move back after a "+
+			"rejection, and send its commit index even when it has no new entries?",
+			p.leader, c.Now()-p.since, p.index, logs)
 	}
 }

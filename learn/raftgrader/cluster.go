@@ -103,7 +103,7 @@ type (
 	}
 )
 
-func (timeout) String() string    { return "its election timer runs out" }
+func (timeout) String() string    { return "its election timer expires" }
 func (p proposal) String() string { return fmt.Sprintf("a client proposes %q", string(p)) }
 func (w write) String() string    { return fmt.Sprintf("a client writes %q", string(w)) }
 func (read) String() string       { return "a client reads" }
@@ -112,11 +112,11 @@ func (l lateCopy) String() string {
 }
 
 func (e emptyAppend) String() string {
-	return fmt.Sprintf("the grader sends an Append without entries for node %d", e.from)
+	return fmt.Sprintf("the grader sends an empty Append on behalf of node %d", e.from)
 }
 
 func (d distraction) String() string {
-	return fmt.Sprintf("the grader sends a message for node %d", d.from)
+	return fmt.Sprintf("the grader sends a message on behalf of node %d", d.from)
 }
 
 func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {

@@ -27,7 +27,7 @@ func (c *cluster) checkTerm(n *node, in raft.Message) {
 	case n.Term < old.Term:
 		c.Fail(RuleTermGrows, "Node %d went from term %d back to term %d.", n.ID, old.Term, n.Term)
 	case in.Term > old.Term && (n.Term != in.Term || n.Role != raft.Follower):
-		c.Fail(RuleNewerTerm, "Node %d was in term %d and got %v. It is now a %v in term %d.",
+		c.Fail(RuleNewerTerm, "Node %d was in term %d and received %v. It is now a %v in term %d.",
 			n.ID, old.Term, in, n.Role, n.Term)
 	case in.Kind != 0 && in.Kind != raft.Forward && in.Term < old.Term:
 		sameRole := n.Role == old.Role && n.Leader == old.Leader
@@ -36,7 +36,7 @@ func (c *cluster) checkTerm(n *node, in raft.Message) {
 		}
 		for _, m := range n.sent {
 			if m.OK || m.Kind == raft.ConfirmReply {
-				c.Fail(RuleOlderTerm, "Node %d answered %v with %v.", n.ID, in, m)
+				c.Fail(RuleOlderTerm, "Node %d replied to %v with %v.", n.ID, in, m)
 			}
 		}
 	}
@@ -46,7 +46,7 @@ func (c *cluster) checkTerm(n *node, in raft.Message) {
 func (c *cluster) checkNewElection(n *node) {
 	c.elections++
 	if n.seen.Role == raft.Leader {
-		c.Fail(RuleKeepLeading, "Node %d led term %d, and started an election against itself.", n.ID, n.seen.Term)
+		c.Fail(RuleKeepLeading, "Node %d was the leader of term %d, but started a new election.", n.ID, n.seen.Term)
 	}
 	c.checkTimeout(n)
 	if n.Term != n.seen.Term+1 {
@@ -55,8 +55,9 @@ func (c *cluster) checkNewElection(n *node) {
 	for _, peer := range n.Peers() {
 		asksPeer := func(m raft.Message) bool { return m.Kind == raft.VoteRequest && m.To == peer }
 		if !slices.ContainsFunc(n.sent, asksPeer) {
-			c.Fail(RuleCampaign, "Node %d started the election of term %d, and sent no VoteRequest to node %d. "+
-				"It may need that vote, because any other node may be down.", n.ID, n.Term, peer)
+			c.Fail(RuleCampaign, "Node %d started an election for term %d, but did not send a VoteRequest "+
+				"to node %d. It may need that vote, because any of the other nodes may be down.",
+				n.ID, n.Term, peer)
 		}
 	}
 }
@@ -68,7 +69,8 @@ func (c *cluster) checkVotes(n *node, in raft.Message) {
 	upToDate := in.LastTerm > lastTerm || (in.LastTerm == lastTerm && in.LastIndex >= last)
 	logs := func(rule, verb string) {
 		c.Fail(rule, "Node %d %s node %d in term %d. Its own last entry has index %d and term %d, and the "+
-			"candidate's has index %d and term %d. The later term wins, and the index only breaks a tie.",
+			"candidate's last entry has index %d and term %d. The log with the later term is more up to "+
+			"date, and the index only breaks a tie.",
 			n.ID, verb, in.From, n.Term, last, lastTerm, in.LastIndex, in.LastTerm)
 	}
 	vote := func(candidate int) {
@@ -96,10 +98,11 @@ func (c *cluster) checkVotes(n *node, in raft.Message) {
 	voted := n.votes[n.Term]
 	if in.Kind == raft.VoteRequest && in.Term == n.Term && upToDate && voted == 0 && n.Leader == 0 {
 		if n.Vote != 0 && n.Vote != in.From {
-			c.Fail(RuleGrantVote, "Node %d refused node %d in term %d. Its Vote is still %d, from an earlier term.",
+			c.Fail(RuleGrantVote, "Node %d rejected the vote request from node %d in term %d. Its Vote is "+
+				"still %d, which is left over from an earlier term.",
 				n.ID, in.From, n.Term, n.Vote)
 		}
-		logs(RuleGrantVote, "sent no vote to")
+		logs(RuleGrantVote, "did not vote for")
 	}
 	if voted != 0 && n.Vote != voted {
 		c.Fail(RuleRecordVote, "Node %d has voted for node %d in term %d, but its Vote is %d. "+
@@ -114,25 +117,26 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 	votes := voters.Len()
 	if n.becameLeader() {
 		if !c.isQuorum(n, voters) {
-			c.blameQuorum(n, 11, "became the leader with the votes of %v", voters)
-			c.Fail(RuleMajority, "Node %d leads term %d with the votes of %d of %d nodes, including its own. "+
-				"Refusals, duplicates and votes of earlier terms do not count.", n.ID, n.Term, votes, c.Nodes())
+			c.blameQuorum(n, 11, "became the leader with votes from %v", voters)
+			c.Fail(RuleMajority, "Node %d became the leader of term %d with votes from %d of %d nodes, "+
+				"including its own. Rejections, duplicates and votes from earlier terms do not count.",
+				n.ID, n.Term, votes, c.Nodes())
 		}
 		// Any two majorities overlap, so RuleOneVote guarantees that this term has no other leader.
 		c.leaders[n.Term] = n.ID
 		n.silence = map[stream]int{}
 	}
 	if n.Role == raft.Candidate && c.isQuorum(n, voters) {
-		c.blameQuorum(n, 11, "has the votes of %v, and is still a candidate", voters)
-		c.Fail(RuleWin, "Node %d has the votes of %d of %d nodes, and is still a candidate.", n.ID, votes, c.Nodes())
+		c.blameQuorum(n, 11, "has votes from %v, but is still a candidate", voters)
+		c.Fail(RuleWin, "Node %d has votes from %d of %d nodes, but is still a candidate.", n.ID, votes, c.Nodes())
 	}
 	if n.steppedDown() && c.parts.Membership == nil {
-		c.Fail(RuleKeepLeading, "Node %d led term %d, and is now a %v in the same term. No other node can lead "+
-			"that term, so the cluster has to wait for an election.", n.ID, n.Term, n.Role)
+		c.Fail(RuleKeepLeading, "Node %d was the leader of term %d, but is now a %v in the same term. No "+
+			"other node can lead that term, so the cluster has to wait for a new election.", n.ID, n.Term, n.Role)
 	}
 	if in.Kind == raft.Heartbeat && in.Term == n.Term {
 		if n.Role != raft.Follower || n.Leader != in.From {
-			c.Fail(RuleFollow, "Node %d got %v from node %d. It is now a %v, and its Leader is %d.",
+			c.Fail(RuleFollow, "Node %d received %v from node %d. It is now a %v, and its Leader is %d.",
 				n.ID, in, in.From, n.Role, n.Leader)
 		}
 	}
@@ -142,7 +146,7 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 	}
 	for _, m := range n.sent {
 		if (m.Kind == raft.Heartbeat || m.Kind == raft.Append) && n.Role != raft.Leader {
-			c.Fail(RuleOnlyLeader, "Node %d is a %v, and sent %v.", n.ID, n.Role, m)
+			c.Fail(RuleOnlyLeader, "Node %d is a %v, but sent %v.", n.ID, n.Role, m)
 		} else if n.Role == raft.Leader {
 			if m.Kind == raft.InstallSnapshot {
 				m.Kind = raft.Append // a snapshot takes the place of an Append
@@ -168,7 +172,8 @@ func (c *cluster) checkSilence(n *node, kind raft.Kind, name, rule string) {
 		s := stream{kind, peer}
 		n.silence[s]++
 		if ticks := n.silence[s]; ticks > raft.HeartbeatTicks+1 {
-			c.Fail(rule, "Node %d leads, and has sent no %s to node %d for %d ticks.", n.ID, name, peer, ticks)
+			c.Fail(rule, "Node %d is the leader, but has sent no %s to node %d for %d ticks.",
+				n.ID, name, peer, ticks)
 		}
 	}
 }

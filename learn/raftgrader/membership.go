@@ -30,7 +30,7 @@ type reconfiguration struct {
 type change raft.Set
 
 func (c change) String() string {
-	return fmt.Sprintf("an operator asks for the voters %v", raft.Set(c))
+	return fmt.Sprintf("an operator changes the voters to %v", raft.Set(c))
 }
 
 func (c *cluster) firstConfiguration() raft.Configuration {
@@ -95,9 +95,10 @@ func (c *cluster) blameQuorum(n *node, step int, format string, args ...any) {
 	n.Commit = n.seen.Commit
 	c.checkQuorum(n, damage)
 	n.Commit = commit
-	c.Fail(RuleUseQuorum, "%sIts configuration is %v. Your Membership.Quorum is right, so look at your step %d. Does "+
-		"it still compare a count with Nodes/2? Call Quorum there, with a function that also returns true for the "+
-		"node's own ID. See \"Prepare steps 11 to 13\" on the page of step 17.", damage, config, step)
+	c.Fail(RuleUseQuorum, "%sIts configuration is %v. Your Membership.Quorum is correct, so look at your "+
+		"step %d. Does it still compare a count with Nodes/2? Call Quorum there instead, with a function "+
+		`that also returns true for the node's own ID. See "Prepare steps 11 to 13" in the README for step 17.`,
+		damage, config, step)
 }
 
 // checkQuorum calls the student's Quorum method with every possible set of nodes and checks the
@@ -128,7 +129,7 @@ func (c *cluster) checkQuorum(n *node, damage string) {
 		if _, differs := misjudged(other); differs {
 			continue
 		}
-		hint = fmt.Sprintf(" Its results would be right for the earlier configuration %v.", other)
+		hint = fmt.Sprintf(" Its results would be correct for the earlier configuration %v.", other)
 		// In a joint configuration, simply ignoring Next would produce the same results.
 		if !config.Joint {
 			rule = c.ruleForConfiguration(n, n.LastIndex(), other)
@@ -182,8 +183,8 @@ func (c *cluster) checkConfiguration(n *node) {
 	previous, _ := c.lastConfiguration(n.Log[:index])
 	isNeeded := hasVote(config, n.ID) || (index > n.Commit && hasVote(previous, n.ID))
 	if n.membership.MayCampaign() != isNeeded {
-		c.Fail(RuleMayCampaign, "The latest configuration of node %d is %v, from index %d, and the one before was %v. "+
-			"The node's commit index is %d. Its MayCampaign returns %t.",
+		c.Fail(RuleMayCampaign, "The latest configuration of node %d is %v, from index %d, and the "+
+			"previous one was %v. The node's commit index is %d. Its MayCampaign returns %t.",
 			n.ID, config, index, previous, n.Commit, !isNeeded)
 	}
 	if !c.showDamage {
@@ -208,9 +209,10 @@ func (c *cluster) checkMembership(n *node, in raft.Message) {
 	if config, index := c.latest(n); n.steppedDown() {
 		c.Note("steps down")
 		if hasVote(config, n.ID) || index > n.Commit || n.Role != raft.Follower || n.Leader != 0 {
-			c.Fail(RuleStepDown, "Node %d stopped leading term %d. Its latest configuration is %v, from index %d, and "+
-				"its commit index is %d. It is now a %v, and its Leader is %d. Only a committed configuration "+
-				"without the leader is a reason to step down, to a follower that knows no leader.",
+			c.Fail(RuleStepDown, "Node %d stepped down in term %d. Its latest configuration is %v, from "+
+				"index %d, and its commit index is %d. It is now a %v, and its Leader is %d. A leader may "+
+				"step down only when a configuration that excludes it is committed. It must then become a "+
+				"follower and set Leader to 0.",
 				n.ID, n.Term, config, index, n.Commit, n.Role, n.Leader)
 		}
 	}
@@ -226,7 +228,7 @@ func (c *cluster) noteLearner(n *node, m raft.Message) {
 	config, _ := c.latest(n)
 	isLearner := config.Next.Has(m.From) && !hasVote(config, m.From)
 	if isLearner && m.Index > n.repliesOf(m.From).matched {
-		c.Note("the learner %d has reached index %d", m.From, m.Index)
+		c.Note("learner %d has reached index %d", m.From, m.Index)
 	}
 }
 
@@ -238,7 +240,7 @@ func (c *cluster) checkTransition(n *node, index int, in raft.Message) {
 	clear(n.silence)
 	n.overdue = 0
 	fail := func(rule, problem string, args ...any) {
-		c.Fail(rule, "Node %d had the configuration %v, from index %d, and the commit index %d. It appended %v. %s",
+		c.Fail(rule, "Node %d had the configuration %v, from index %d, and commit index %d. It appended %v. %s",
 			n.ID, from, fromIndex, n.seen.Commit, to, fmt.Sprintf(problem, args...))
 	}
 	want := raft.Configuration{Voters: from.Next}
@@ -251,9 +253,10 @@ func (c *cluster) checkTransition(n *node, index int, in raft.Message) {
 	case n.requested != 0 && (from.Next != 0 || fromIndex > n.seen.Commit):
 		fail(RuleOneChange, "A change lasts until its final configuration is committed.")
 	case fromIndex > n.seen.Commit:
-		fail(RulePhases, "Some nodes may still use the configuration before those two.")
+		fail(RulePhases, "The previous configuration is not committed yet, so some nodes may still be "+
+			"using the one before it.")
 	case n.requested == 0 && from.Next == 0:
-		fail(RulePhases, "Nobody has asked for a change.")
+		fail(RulePhases, "No change was requested.")
 	case from.Next == 0:
 		// If the change adds no nodes, there are no learners to catch up, so the first phase is
 		// optional.
@@ -265,17 +268,18 @@ func (c *cluster) checkTransition(n *node, index int, in raft.Message) {
 		fail(RulePhases, "The next phase is %v. Without the joint phase, a majority of the old voters and a majority "+
 			"of the new voters could decide independently.", want)
 	} else if to != want {
-		fail(RulePhases, "The next phase is %v. See the table of phases on the page.", want)
+		fail(RulePhases, "The next phase is %v. See the table of phases in the README.", want)
 	}
 	if !to.Joint {
 		return
 	}
 	for _, id := range (to.Next &^ to.Voters).IDs() {
 		if from.Next == 0 {
-			fail(RuleCatchUp, "Node %d has not been a learner.", id)
+			fail(RuleCatchUp, "Node %d was never a learner.", id)
 		} else if matching := commonPrefix(c.nodes[id].Log, n.Log) - 1; matching < fromIndex {
-			fail(RuleCatchUp, "The learner %d has the leader's log only up to index %d. Only an AppendReply with OK "+
-				"from the leader's current term proves anything.", id, matching)
+			fail(RuleCatchUp, "The log of learner %d matches the leader's only up to index %d. Only an "+
+				"AppendReply with OK from the leader's current term shows that a learner has caught up.",
+				id, matching)
 		}
 	}
 }
@@ -302,8 +306,8 @@ func (c *cluster) change(n *node, voters raft.Set) {
 		result = fmt.Sprintf("the error %q", err)
 	}
 	describe := func(rule string) {
-		c.Fail(rule, "Node %d had the configuration %v, from index %d, and the commit index %d. Change(%v) returned "+
-			"%s, and the latest configuration in the log is now %v.",
+		c.Fail(rule, "Node %d had the configuration %v, from index %d, and commit index %d. Change(%v) "+
+			"returned %s, and the latest configuration in the log is now %v.",
 			n.ID, config, index, n.Commit, voters, result, now)
 	}
 	if isBusy && !errors.Is(err, raft.ErrChangeInProgress) {
@@ -321,7 +325,8 @@ func (c *cluster) checkProgress(n *node, length int) {
 		n.emptyEntries++
 	}
 	if n.emptyEntries > maxEmptyEntries {
-		c.Fail(RuleInherit, "Node %d has proposed %d empty commands in term %d. One entry of its term is enough.",
+		c.Fail(RuleInherit, "Node %d has proposed %d empty commands in term %d. A single entry from its "+
+			"own term is enough.",
 			n.ID, n.emptyEntries, n.Term)
 	}
 	config, index := c.latest(n)
@@ -331,7 +336,8 @@ func (c *cluster) checkProgress(n *node, length int) {
 	switch {
 	case index > n.Commit && last.Term != n.Term:
 		rule = RuleInherit
-		task = "It can commit that entry only together with an entry of its own term, and no client may ever write."
+		task = "It can commit that entry only together with an entry from its own term, and it cannot " +
+			"count on a client to write one."
 	case index <= n.Commit && config.Joint:
 		rule = RuleLeaveJoint
 		task = "It must append the final configuration, even if another leader began the change."
@@ -348,8 +354,9 @@ func (c *cluster) checkProgress(n *node, length int) {
 	}
 	n.overdue++
 	if n.overdue > patienceTicks {
-		c.Fail(rule, "Node %d leads term %d with the configuration %v, from index %d, and the commit index %d. It has "+
-			"done nothing for %d ticks. %s", n.ID, n.Term, config, index, n.Commit, n.overdue, task)
+		c.Fail(rule, "Node %d is the leader of term %d with the configuration %v, from index %d, and "+
+			"commit index %d. It has made no progress for %d ticks. %s",
+			n.ID, n.Term, config, index, n.Commit, n.overdue, task)
 	}
 }
 
@@ -382,18 +389,18 @@ func (c *cluster) finishMembership() {
 	}
 	n := c.latestLeader()
 	if n == nil {
-		c.Fail(RuleElect, "After %d ticks without a fault, there is no leader.", c.Calm())
+		c.Fail(RuleElect, "After %d ticks without faults, there is still no leader.", c.Calm())
 		return
 	}
 	config, index := c.latest(n)
 	if config.Next != 0 && !config.Joint && index <= n.Commit {
-		c.Fail(RulePromote, "After %d ticks without a fault, node %d still has the committed configuration %v. Does "+
-			"Step record the learners' replies? Does a leader continue a change that another leader began, even if "+
-			"the entry is now in its snapshot?", c.Calm(), n.ID, config)
+		c.Fail(RulePromote, "After %d ticks without faults, node %d still has the committed configuration "+
+			"%v. Does Step record the learners' replies? Does a leader continue a change that another "+
+			"leader began, even if the entry is now in its snapshot?", c.Calm(), n.ID, config)
 	}
 	if n.Commit < n.LastIndex() {
 		c.blameQuorum(n, 12, "has not committed index %d, although all nodes are reachable", n.LastIndex())
 	}
-	c.Fail(RuleReplicate, "After %d ticks without a fault, some members of %v still lack the commit index %d of "+
-		"node %d.", c.Calm(), config, n.Commit, n.ID)
+	c.Fail(RuleReplicate, "After %d ticks without faults, some members of %v have still not reached commit "+
+		"index %d of node %d.", c.Calm(), config, n.Commit, n.ID)
 }

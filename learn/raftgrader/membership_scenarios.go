@@ -31,9 +31,9 @@ func twoOfThree() scenario {
 	s.plans[0].Fixed = true
 	s.finish = func(c *cluster) {
 		if n := c.nodes[1]; n.Commit < n.LastIndex() {
-			c.blameQuorum(n, 12, "never committed index %d, which it shares with node 2", n.LastIndex())
+			c.blameQuorum(n, 12, "never committed index %d, although node 2 also has that entry", n.LastIndex())
 		} else if c.unanswered > 0 {
-			c.blameQuorum(n, 13, "never answered the read, although node 2 is reachable")
+			c.blameQuorum(n, 13, "never served the read, although node 2 is reachable")
 		}
 	}
 	return s
@@ -74,8 +74,8 @@ func brokenVoter() scenario {
 	}
 	s.finish = func(c *cluster) {
 		if config, _ := c.latest(c.nodes[1]); config.Next != 0 && !config.Joint {
-			c.Fail(RulePromote, "Node 1 still has the configuration %v, although the learner 4 has caught up. Only "+
-				"learners must catch up, so the leader must not wait for the voter 3, which is down.", config)
+			c.Fail(RulePromote, "Node 1 still has the configuration %v, although learner 4 has caught up. "+
+				"Only learners need to catch up, so the leader must not wait for voter 3, which is down.", config)
 		}
 	}
 	return s

@@ -21,13 +21,14 @@ type commitment struct {
 
 func (c *cluster) propose(n *node, data string) {
 	if n.Role != raft.Leader {
-		c.Note("refused: not the leader")
+		c.Note("rejected: not the leader")
 		return
 	}
 	entry := raft.Entry{Term: n.Term, Command: raft.Command{Data: data}}
 	c.observe(n, raft.Message{}, func() { n.Propose(entry.Command) })
 	if n.Log[n.LastIndex()] != entry {
-		c.Fail(RulePropose, "Node %d leads term %d and was given %q. Its log %s does not end with that entry.",
+		c.Fail(RulePropose, "Node %d is the leader of term %d and was asked to propose %q, but its log %s "+
+			"does not end with that entry.",
 			n.ID, n.Term, data, show(n.Log))
 	}
 }
@@ -59,9 +60,9 @@ func (c *cluster) checkReplication(n *node, in raft.Message) {
 	default:
 		for index := n.seen.Commit + 1; index <= n.Commit; index++ {
 			if index >= len(c.committed) || c.committed[index].entry != n.Log[index] {
-				c.Fail(RuleFollowerCommit, "After %v, node %d committed index %d of its log %s. No leader has "+
-					"committed that entry. The leader's log is %s, and this message shows only that the logs "+
-					"are equal up to index %d.",
+				c.Fail(RuleFollowerCommit, "After receiving %v, node %d committed index %d of its log %s, "+
+					"but no leader has committed that entry. The leader's log is %s, and this message "+
+					"shows only that the logs match up to index %d.",
 					in, n.ID, index, show(n.Log), show(c.leaderLogs[n.Term]), in.PrevIndex+len(in.Entries))
 			}
 		}
@@ -80,12 +81,13 @@ func (c *cluster) checkAcceptance(n *node, in raft.Message) {
 	}
 	last := in.PrevIndex + len(in.Entries)
 	if last > n.LastIndex() || !slices.Equal(n.Log[in.PrevIndex+1:last+1], in.Entries) {
-		c.Fail(RuleAccept, "Node %d had the log %s and got %v, which fits that log. It now has %s.",
+		c.Fail(RuleAccept, "Node %d had the log %s and received %v, which matches that log. Its log is now %s.",
 			n.ID, show(n.seen.Log), in, show(n.Log))
 	}
 	if want := min(in.Commit, last); n.Commit < want {
-		c.Fail(RuleAdoptCommit, "Node %d got %v, which shows that the logs are equal up to index %d. Its commit "+
-			"index is %d, and should be %d. That holds even if no entry is new.", n.ID, in, last, n.Commit, want)
+		c.Fail(RuleAdoptCommit, "Node %d received %v, which shows that the logs match up to index %d. Its "+
+			"commit index is %d, but should be %d. This applies even if the message contains no new entries.",
+			n.ID, in, last, n.Commit, want)
 	}
 }
 
@@ -107,17 +109,18 @@ func (c *cluster) checkLeaderLog(n *node) {
 			continue
 		}
 		if len(m.Entries) > raft.MaxEntries {
-			c.Fail(RuleSendOwnLog, "Node %d sent %d entries in one Append, and MaxEntries is %d.",
+			c.Fail(RuleSendOwnLog, "Node %d sent %d entries in one Append, but MaxEntries is %d.",
 				n.ID, len(m.Entries), raft.MaxEntries)
 		}
 		end := m.PrevIndex + 1 + len(m.Entries)
 		fits := m.PrevIndex >= 0 && end <= len(n.Log)
 		if !fits || n.Log[m.PrevIndex].Term != m.PrevTerm || !slices.Equal(m.Entries, n.Log[m.PrevIndex+1:end]) {
-			c.Fail(RuleSendOwnLog, "Node %d has the log %s, and sent %v.", n.ID, show(n.Log), m)
+			c.Fail(RuleSendOwnLog, "Node %d has the log %s, but sent %v.", n.ID, show(n.Log), m)
 		}
 		if m.PrevIndex < n.inherited && !n.repliesOf(m.To).answered {
-			c.Fail(RuleFirstGuess, "Node %d was elected with the last index %d, and sent %v to node %d, which has "+
-				"refused nothing in this term. Most followers have those entries. Does Lead set every guess?",
+			c.Fail(RuleFirstGuess, "Node %d was elected with last index %d, but sent %v to node %d, which "+
+				"has not rejected an Append in this term. Most followers already have those entries. Does "+
+				"Lead initialize the next index for every follower?",
 				n.ID, n.inherited, m, m.To)
 		}
 	}
@@ -135,8 +138,9 @@ func (c *cluster) checkEchoes(n *node, in raft.Message) {
 		n.echoes++
 	}
 	if n.echoes > maxEchoes {
-		c.Fail(simulator.RuleNoFlood, "Node %d has answered %d confirmations with an Append without entries, although "+
-			"it had no news. Each of those is confirmed again. If a follower lacks nothing, wait for the timer.",
+		c.Fail(simulator.RuleNoFlood, "Node %d has responded to %d confirmations with an empty Append, "+
+			"although it had nothing new to send. Each of those Appends triggers another confirmation. If "+
+			"a follower is up to date, wait for the timer.",
 			n.ID, n.echoes)
 	}
 }
@@ -165,22 +169,24 @@ func (c *cluster) checkFollowerLog(n *node, in raft.Message) {
 	kept := commonPrefix(n.seen.Log, n.Log)
 	matching := commonPrefix(n.Log, leaderLog)
 	describe := func(rule, problem string) {
-		c.Fail(rule, "Node %d had the log %s and got %v. It now has %s, and the leader has %s. %s",
+		c.Fail(rule, "Node %d had the log %s and received %v. Its log is now %s, and the leader's is %s. %s",
 			n.ID, show(n.seen.Log), in, show(n.Log), show(leaderLog), problem)
 	}
 	if kept < len(n.seen.Log) && commonPrefix(n.seen.Log, leaderLog) > matching {
-		describe(RuleTruncate, "It has lost entries that it may have confirmed. A message can be late, or a duplicate.")
+		describe(RuleTruncate, "It removed entries that it may already have confirmed. Remember that a "+
+			"message can be delayed or duplicated.")
 	}
 	if kept < len(n.Log) && matching < len(n.Log) {
-		describe(RuleMatching, "The new entries are at the wrong index, or next to entries that the leader lacks.")
+		describe(RuleMatching, "The new entries are at the wrong index, or are next to entries that the "+
+			"leader does not have.")
 	}
 	for _, m := range n.sent {
 		if m.Kind == raft.AppendReply && m.OK && m.Index >= matching {
 			if in.PrevIndex >= matching {
-				describe(RuleMatching, "It answered yes.")
+				describe(RuleMatching, "It replied with OK.")
 			}
-			c.Fail(RuleHonestAck, "Node %d answered %v with %v. Its log %s matches the leader's log %s only up "+
-				"to index %d.", n.ID, in, m, show(n.Log), show(leaderLog), matching-1)
+			c.Fail(RuleHonestAck, "Node %d replied to %v with %v, but its log %s matches the leader's log "+
+				"%s only up to index %d.", n.ID, in, m, show(n.Log), show(leaderLog), matching-1)
 		}
 	}
 }
@@ -198,10 +204,10 @@ func (c *cluster) checkLeaderCommit(n *node) {
 	term := n.Log[n.Commit].Term
 	tooEarly := term != n.Term
 	if tooEarly {
-		c.Note("commits an entry of term %d, although it leads term %d", term, n.Term)
+		c.Note("commits an entry from term %d, although its own term is %d", term, n.Term)
 		if !c.showDamage {
-			c.Fail(RuleCommitOwnTerm, "Node %d leads term %d, and committed index %d, which is from term %d. "+
-				"A later leader could still overwrite it.", n.ID, n.Term, n.Commit, term)
+			c.Fail(RuleCommitOwnTerm, "Node %d is the leader of term %d, but committed index %d, which is "+
+				"from term %d. A later leader could still overwrite that entry.", n.ID, n.Term, n.Commit, term)
 		}
 	}
 	for index := len(c.committed); index <= n.Commit; index++ {

@@ -39,7 +39,8 @@ func (c *cluster) save(n *node, record raft.Record) {
 func (c *cluster) checkDisk(n *node) {
 	changed := !sameState(n.state(), n.seen.State)
 	if n.saves > 0 && !changed && n.hasSaved {
-		c.Fail(RuleSaveLess, "Node %d saved a record although nothing had changed. Each one costs an fsync.", n.ID)
+		c.Fail(RuleSaveLess, "Node %d saved a record although its state had not changed. Every record "+
+			"costs an fsync.", n.ID)
 	}
 	n.hasSaved = n.hasSaved || n.saves > 0
 	if changed || n.saves > 0 {
@@ -58,8 +59,8 @@ func (c *cluster) compareWithDisk(n *node, want, got raft.State) {
 		c.Fail(RuleSaveTerm, "Node %d is in term %d. After a crash, Recover would return term %d.",
 			n.ID, want.Term, got.Term)
 	case got.Vote != want.Vote:
-		c.Fail(RuleSaveVote, "In term %d, the Vote of node %d is %d. After a crash, Recover would return %d. "+
-			"A node that forgets its vote can elect a second leader.", want.Term, n.ID, want.Vote, got.Vote)
+		c.Fail(RuleSaveVote, "In term %d, node %d has Vote = %d. After a crash, Recover would return %d. A "+
+			"node that forgets its vote can help to elect a second leader.", want.Term, n.ID, want.Vote, got.Vote)
 	case !slices.Equal(got.Log, want.Log):
 		c.Fail(RuleSaveLog, "Node %d has the log %s. After a crash, Recover would return %s, which differs at "+
 			"index %d. A log can change without growing, and a copied slice shares its memory with the original.",
@@ -76,8 +77,8 @@ func (c *cluster) execute(n *node, data string) protocol.Reply {
 			"write was committed, the node executed it a second time.", n.ID, data)
 	}
 	if _, repeated := n.executed[data]; repeated {
-		c.Fail(RuleOnce, "Node %d executed the write %q a second time. The client had repeated it, or the network "+
-			"had. That would undo any write to the same key in between.", n.ID, data)
+		c.Fail(RuleOnce, "Node %d executed the write %q a second time, because the client retried it or "+
+			"the network duplicated it. That would undo any write to the same key in between.", n.ID, data)
 	}
 	if c.parts.Snapshots != nil {
 		n.table += data + " "
@@ -98,8 +99,9 @@ func (c *cluster) write(n *node, data string) {
 			return
 		}
 		if want := replyTo(data); reply != want {
-			c.Fail(RuleSameReply, "The write %q returned %v, and its execution would return %v. Either it was "+
-				"mistaken for a duplicate (each Client has its own Seq), or its reply was not kept.", data, reply, want)
+			c.Fail(RuleSameReply, "The write %q returned %v, but executing it returns %v. Either it was "+
+				"mistaken for a duplicate (each Client has its own Seq), or its reply was not saved.",
+				data, reply, want)
 		}
 	}
 	c.observe(n, raft.Message{}, func() { n.Write([]byte(data), done) })
@@ -115,24 +117,26 @@ func (c *cluster) read(n *node, finished func(error)) {
 	done := func(err error) {
 		defer finished(err)
 		if err != nil {
-			c.Note("the read of tick %d is refused: %v", tick, err)
+			c.Note("the read from tick %d is rejected: %v", tick, err)
 			return
 		}
-		c.Note("answers the read of tick %d", tick)
+		c.Note("serves the read from tick %d", tick)
 		c.unanswered--
 		// The current event may have appended a configuration that n.Log does not include yet.
 		n.Log = append(n.Log, n.Core.Log[len(n.Log):]...)
 		confirmed := n.supporters(func(r *peerReplies) bool { return r.lastSent > arrived })
 		if !c.isQuorum(n, confirmed) {
-			c.blameQuorum(n, 13, "answered a read that only %v have confirmed", confirmed)
-			c.Fail(RuleReadQuorum, "Node %d answered the read of tick %d. Only %d of %d nodes, including itself, "+
-				"have confirmed its term in a message sent after the read arrived. The others may have a new "+
-				"leader and newer values. An earlier round proves nothing, and neither does a Confirm or a "+
-				"ConfirmReply of an earlier term.", n.ID, tick, confirmed.Len(), c.Nodes())
+			c.blameQuorum(n, 13, "served a read that only %v have confirmed", confirmed)
+			c.Fail(RuleReadQuorum, "Node %d served the read from tick %d, but only %d of %d nodes, "+
+				"including itself, have confirmed its term in a message sent after the read arrived. The "+
+				"others may have a new leader and newer values. An earlier round does not count, and "+
+				"neither does a Confirm or a ConfirmReply from an earlier term.",
+				n.ID, tick, confirmed.Len(), c.Nodes())
 		}
 		if term := n.Core.Log[n.Commit].Term; term != n.Term {
-			c.Fail(RuleReadOwnTerm, "Node %d leads term %d and answered a read, but its commit index %d is at an "+
-				"entry of term %d. Its table may lack writes that an earlier leader acknowledged.",
+			c.Fail(RuleReadOwnTerm, "Node %d is the leader of term %d and served a read, but its commit "+
+				"index %d points to an entry from term %d. Its table may be missing writes that an earlier "+
+				"leader acknowledged.",
 				n.ID, n.Term, n.Commit, term)
 		}
 	}

@@ -176,9 +176,9 @@ func bareMajority(content any) scenario {
 	events := []simulator.Event{event(1, simulator.Crash, 2, 5), request(1, 1, timeout{}), request(10, 1, content)}
 	plan := simulator.Plan{Nodes: 5, Ticks: 10 + raft.RequestTicks, Events: events, Fixed: true}
 	finish := func(c *cluster) {
-		const advice = "Three of five nodes are running, and that is a majority. Does the leader count itself?"
+		const advice = "Three of the five nodes are running, which is a majority. Does the leader count itself?"
 		if n := c.nodes[1]; c.unanswered > 0 {
-			c.Fail(RuleReadAnswer, "Node 1 never answered the read. %s", advice)
+			c.Fail(RuleReadAnswer, "Node 1 never served the read. %s", advice)
 		} else if n.Commit < n.LastIndex() {
 			c.Fail(RuleCommit, "Node 1 never committed index %d. %s", n.LastIndex(), advice)
 		}

@@ -40,10 +40,10 @@ type (
 )
 
 func (oneTick) String() string { return "its clock ticks" }
-func (delayed) String() string { return "the grader delivers a delayed message of the leader" }
+func (delayed) String() string { return "the grader delivers a delayed message from the leader" }
 
 func (p probe) String() string {
-	return fmt.Sprintf("the grader makes it send an Append without entries to node %d", p.to)
+	return fmt.Sprintf("the grader makes it send an empty Append to node %d", p.to)
 }
 
 func (c *cluster) sendProbe(n *node, to int) {
@@ -110,13 +110,15 @@ func (w watchedSnapshots) Compact(applied int, table func() string) (raft.Snapsh
 	last := n.LastIndex()
 	snapshot, taken := w.Snapshots.Compact(applied, table)
 	if n.LastIndex() != last {
-		w.cluster.Fail(RuleOnlyApplied, "On node %d, Compact changed the last index of the log from %d to %d. Log[i] "+
-			"must remain the entry with index i. Just return the snapshot, and the frame discards its entries.",
+		w.cluster.Fail(RuleOnlyApplied, "On node %d, Compact changed the last log index from %d to %d. "+
+			"Log[i] must remain the entry with index i. Just return the snapshot, and the framework will "+
+			"discard the entries that it covers.",
 			n.ID, last, n.LastIndex())
 	}
 	if taken && snapshot.Index > applied {
-		w.cluster.Fail(RuleOnlyApplied, "Node %d had applied its log %s up to index %d, and took a snapshot up to "+
-			"index %d. The later entries are not in the table, and another leader may still replace them.",
+		w.cluster.Fail(RuleOnlyApplied, "Node %d had applied its log %s up to index %d, but took a "+
+			"snapshot up to index %d. The later entries are not in the table, and another leader may "+
+			"still replace them.",
 			n.ID, show(n.Log), applied, snapshot.Index)
 	}
 	return snapshot, taken
@@ -166,7 +168,8 @@ func (w watchedSnapshots) checkUnchanged(method string, in, out raft.Message) {
 	}
 	sameContent := in.OK == out.OK && in.Command == out.Command && slices.Equal(in.Entries, out.Entries)
 	if fields(in) != fields(out) || !sameContent {
-		w.cluster.Fail(RulePassOn, "The snapshot of node %d ends at index %d. %s was given %v, and returned %v.",
+		w.cluster.Fail(RulePassOn, "The snapshot of node %d ends at index %d. %s was called with %v, "+
+			"but returned %v.",
 			w.node.ID, w.node.Snapshot.Index, method, in, out)
 	}
 }
@@ -204,21 +207,23 @@ func (c *cluster) checkSnapshots(n *node, in raft.Message) bool {
 	case in.Kind != 0 && in.Term < n.Term && now != old:
 		c.Fail(RuleOlderTerm, "Node %d is in term %d, but acted on %v.", n.ID, n.Term, in)
 	case now.Index < old.Index || (isSnapshot && n.Commit < n.seen.Commit):
-		c.Fail(RuleForward, "Node %d had a snapshot up to index %d and the commit index %d. It now has a snapshot up "+
-			"to index %d and the commit index %d. A snapshot can arrive late, or twice.",
+		c.Fail(RuleForward, "Node %d had a snapshot up to index %d and commit index %d. It now has a "+
+			"snapshot up to index %d and commit index %d. Remember that a snapshot can be delayed or duplicated.",
 			n.ID, old.Index, n.seen.Commit, now.Index, n.Commit)
 	case now != old && isSnapshot && now != in.Snapshot:
-		c.Fail(RuleInstall, "Node %d got %v, but the snapshot that it stored differs in %s. Store the whole snapshot.",
+		c.Fail(RuleInstall, "Node %d received %v, but the snapshot that it stored differs in %s. Store the "+
+			"whole snapshot.",
 			n.ID, in, differingFields(in.Snapshot, now))
 	case now != old && !isSnapshot && now.Index > n.seen.Commit:
-		c.Fail(RuleOnlyApplied, "Node %d had applied its log up to index %d, and now has a snapshot up to index %d.",
+		c.Fail(RuleOnlyApplied, "Node %d had applied its log up to index %d, but now has a snapshot up to index %d.",
 			n.ID, n.seen.Commit, now.Index)
 	case !isIntact && startsInside:
-		c.Fail(RuleBelow, "Node %d has a snapshot up to index %d, and got %v. It overwrote discarded entries. Step 12 "+
-			"takes their markers for a conflict, so it must not see such a message.", n.ID, old.Index, in)
+		c.Fail(RuleBelow, "Node %d has a snapshot up to index %d. It received %v and overwrote discarded "+
+			"entries. Step 12 mistakes their markers for conflicting entries, so it must not see such a message.",
+			n.ID, old.Index, in)
 	case !isIntact:
-		c.Fail(RuleForward, "Node %d has a snapshot up to index %d, and cut its log back beyond that index. It may do "+
-			"so only when it installs a newer snapshot.", n.ID, now.Index)
+		c.Fail(RuleForward, "Node %d has a snapshot up to index %d, but truncated its log to before that "+
+			"index. It may do so only when it installs a newer snapshot.", n.ID, now.Index)
 	default:
 		n.Log = n.seen.Log
 		if now != old || !slices.Equal(n.Log[now.Index+1:], n.Core.Log[now.Index+1:]) {
@@ -249,8 +254,8 @@ func (c *cluster) checkCompaction(n *node) {
 	s := n.Snapshot
 	c.Note("takes a snapshot up to index %d", s.Index)
 	if term := n.Log[s.Index].Term; s.Term != term {
-		c.Fail(RuleExact, "Node %d took a snapshot up to index %d with the Term %d, but that entry has term %d. "+
-			"Elections and the next Append compare this term.", n.ID, s.Index, s.Term, term)
+		c.Fail(RuleExact, "Node %d took a snapshot up to index %d with Term = %d, but that entry has term "+
+			"%d. Elections and the next Append depend on this term.", n.ID, s.Index, s.Term, term)
 	}
 	if table, known := n.tables[s.Index]; !known || s.Table != table {
 		c.Fail(RuleExact, "Node %d took a snapshot up to index %d with the table %q. That is not what table() "+
@@ -295,14 +300,15 @@ func (c *cluster) checkSessions(n *node) {
 	core.Commit = s.Index
 	other.Restore(s.Sessions)
 	fail := func(format string, args ...any) {
-		c.Fail(RuleKeepSessions, "Node %d took a snapshot up to index %d, and the grader passed its Sessions to the "+
-			"Restore of another node. %s", n.ID, s.Index, fmt.Sprintf(format, args...))
+		c.Fail(RuleKeepSessions, "Node %d took a snapshot up to index %d, and the grader passed its "+
+			"Sessions to Restore on another node. %s", n.ID, s.Index, fmt.Sprintf(format, args...))
 	}
 	for _, command := range writes {
 		reply, executed := apply(command)
 		if executed && command.Seq < lastSeq[command.Client] {
-			fail("That node then executed a late copy of the write %q. The snapshot contains that write, and also a "+
-				"later one of the same client. As in step 13, Apply must skip both.", command.Data)
+			fail("That node then executed a late duplicate of the write %q. The snapshot contains that "+
+				"write as well as a later one from the same client. As in step 13, Apply must skip both.",
+				command.Data)
 		} else if executed {
 			fail("That node then executed a retry of the write %q, which the snapshot already contains.", command.Data)
 		}
@@ -351,9 +357,9 @@ func (c *cluster) checkStatusSurvives() {
 	receiver.Commit = snapshot.Index
 	part.Restore(snapshot.Sessions)
 	if got := part.Apply(sender.Log[1].Command, execute); got != want {
-		c.Fail(RuleKeepSessions, "Outside this run, the grader applied a write whose reply was %v, and passed the "+
-			"Sessions of the next snapshot to the Restore of another node. A retry of the write then returned %v. "+
-			"Save the whole reply, including its Status.", want, got)
+		c.Fail(RuleKeepSessions, "In a separate check, the grader applied a write whose reply was %v, and "+
+			"passed the Sessions of the next snapshot to Restore on another node. A retry of the write "+
+			"then returned %v. Save the whole reply, including its Status.", want, got)
 	}
 }
 
@@ -362,19 +368,22 @@ func (c *cluster) checkInstallation(n *node, in raft.Message) {
 	s := in.Snapshot
 	before := n.seen.Log
 	fail := func(rule, problem string) {
-		c.Fail(rule, "Node %d had the log %s and the commit index %d, and got %v. It now has the log %s and the "+
-			"commit index %d. %s", n.ID, show(before), n.seen.Commit, in, show(n.Log), n.Commit, problem)
+		c.Fail(rule, "Node %d had the log %s and commit index %d, and received %v. It now has the log %s "+
+			"and commit index %d. %s", n.ID, show(before), n.seen.Commit, in, show(n.Log), n.Commit, problem)
 	}
 	matches := s.Index < len(before) && before[s.Index].Term == s.Term
 	switch {
 	case matches && commonPrefix(before, n.Log) < len(before):
-		fail(RuleKeepSuffix, "It may have confirmed the entries that it removed, and the leader counts on them.")
+		fail(RuleKeepSuffix, "It may already have confirmed the entries that it removed, and the leader "+
+			"relies on that confirmation.")
 	case !matches && n.Snapshot != s:
 		fail(RuleInstall, "It does not have the snapshot's last entry, so it must store the snapshot in Snapshot.")
 	case !matches && n.LastIndex() > s.Index:
-		fail(RuleDropSuffix, "The entries after the snapshot followed a different entry, so they cannot be right.")
+		fail(RuleDropSuffix, "The entries after the snapshot's index followed a conflicting entry, so they "+
+			"cannot match the leader's.")
 	case n.Commit != max(n.seen.Commit, s.Index):
-		fail(RuleInstall, "The message shows that the entries in the snapshot are committed, and nothing more.")
+		fail(RuleInstall, "The message shows that the entries in the snapshot are committed, but says "+
+			"nothing about later entries.")
 	}
 	c.checkConfirmation(n, in, RuleConfirm, s.Index)
 }
@@ -392,8 +401,8 @@ func (c *cluster) checkConfirmation(n *node, in raft.Message, rule string, atLea
 		}
 		reply = n.sent[i].String()
 	}
-	c.Fail(rule, "Node %d has a snapshot up to index %d. It got %v, and sent %s. The leader needs a reply with OK and "+
-		"an Index of at least %d to move on. Their logs match up to index %d.",
+	c.Fail(rule, "Node %d has a snapshot up to index %d. It received %v and sent %s. To make progress, the "+
+		"leader needs a reply with OK and an Index of at least %d. Their logs match up to index %d.",
 		n.ID, n.Snapshot.Index, in, reply, atLeast, atMost)
 }
 
@@ -401,8 +410,9 @@ func (c *cluster) checkConfirmation(n *node, in raft.Message, rule string, atLea
 // after each tick, with the applied index from the start of that tick.
 func (c *cluster) checkRetained(n *node, applied int) {
 	if retained := applied - n.Snapshot.Index; retained > raft.MaxApplied {
-		c.Fail(RuleBounded, "Node %d has applied its log up to index %d, and its snapshot ends at index %d. So it "+
-			"keeps %d applied entries, and MaxApplied is %d. Every node must compact its log, whatever its role.",
+		c.Fail(RuleBounded, "Node %d has applied its log up to index %d, and its snapshot ends at index "+
+			"%d. It therefore retains %d applied entries, but MaxApplied is %d. Every node must compact "+
+			"its log, regardless of its role.",
 			n.ID, applied, n.Snapshot.Index, retained, raft.MaxApplied)
 	}
 }

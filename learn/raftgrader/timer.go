@@ -61,11 +61,11 @@ func (n *node) followTimer(in raft.Message, leader int) {
 	case n.seen.Role == raft.Leader && n.Role != raft.Leader:
 		t.mustRestart("stopped being the leader")
 	case in.Term < n.Term:
-		t.mustKeepRunning("got a message of an older term")
+		t.mustKeepRunning("received a message from an older term")
 	case in.Kind == raft.Heartbeat:
 		t.mustRestart("got a heartbeat")
 	case granted && repeatsVote:
-		t.mayRestart("repeated its vote")
+		t.mayRestart("granted the same vote again")
 	case granted:
 		t.mustRestart("granted a vote")
 	case in.From == leader:
@@ -77,7 +77,7 @@ func (n *node) followTimer(in raft.Message, leader int) {
 		if in.Kind == raft.VoteRequest {
 			t.mustKeepRunning("refused a vote")
 		} else if in.Term == n.seen.Term {
-			t.mustKeepRunning("got a message from a node that does not lead")
+			t.mustKeepRunning("received a message from a node that is not the leader")
 		}
 	}
 }
@@ -91,7 +91,8 @@ func (c *cluster) checkTimeout(n *node) {
 	}
 	t := &n.timer
 	if t.required.age < shortestTimeout {
-		c.Fail(RuleWait, "Node %d started an election only %d ticks after it %s. Did its timer restart then?",
+		c.Fail(RuleWait, "Node %d started an election only %d ticks after it %s. Did it reset its "+
+			"timer at that point?",
 			n.ID, t.required.age, t.required.reason)
 	}
 	if t.required.age != t.timeout {
@@ -113,12 +114,13 @@ func (c *cluster) checkOverdue(n *node) {
 	if t.allowed.age < longestTimeout || c.parts.Membership != nil {
 		return
 	}
-	overdue := fmt.Sprintf("Node %d %s %d ticks ago, so even the longest timeout has run out. But it has not "+
-		"started an election in a new term.", n.ID, t.allowed.reason, t.allowed.age)
+	overdue := fmt.Sprintf("Node %d %s %d ticks ago, so even the longest timeout has expired, but it has "+
+		"not started an election in a new term.", n.ID, t.allowed.reason, t.allowed.age)
 	if len(t.suspects) == 0 {
-		c.Fail(RuleTimeout, "%s Tick must count down a timeout, on a candidate too.", overdue)
+		c.Fail(RuleTimeout, "%s Tick must advance the election timer on candidates as well as followers.", overdue)
 		return
 	}
-	c.Fail(RuleKeepTimer, "%s Did its timer restart when it %s? It must keep running then. Otherwise a node that "+
-		"cannot win could delay one that can, again and again.", overdue, strings.Join(t.suspects, ", or when it "))
+	c.Fail(RuleKeepTimer, "%s Did it reset its timer when it %s? The timer must keep running in that case. "+
+		"Otherwise, a node that cannot win could repeatedly delay one that can.",
+		overdue, strings.Join(t.suspects, ", or when it "))
 }

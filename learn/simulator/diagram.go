@@ -216,14 +216,14 @@ func laneClass(state State) string {
 
 // HTML returns a self-contained web page that shows the diagram.
 func (r *Result) HTML(title string) string {
-	legend := r.origin() + " Time runs downwards. A green line is a leader, a dotted line is a crashed node, and" +
-		" × is a lost message. Routine messages that change nothing are left out."
+	legend := r.origin() + " Time runs downward. A green line is a leader, a dotted line is a crashed " +
+		"node, and × is a lost message. Routine messages that change nothing are left out."
 	if r.namer != nil {
 		legend = strings.Replace(legend, "A green line is a leader, a dotted line is a crashed node,",
-			"Nodes that take no part are not shown. A dotted line is a crashed node,", 1)
+			"Nodes that are not involved are not shown. A dotted line is a crashed node,", 1)
 	}
 	if _, omitted := r.rows(maxRows); omitted > 0 {
-		legend += fmt.Sprintf(" So are the first %d steps.", omitted)
+		legend += fmt.Sprintf(" The first %d steps are also left out.", omitted)
 	}
 	colour := "good"
 	if r.Rule != "" {

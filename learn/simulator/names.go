@@ -21,7 +21,7 @@ func (r *Result) name(node int) string {
 
 func (r *Result) names(nodes []int) string {
 	if r.namer == nil {
-		return fmt.Sprint("the nodes ", nodes)
+		return fmt.Sprint("nodes ", nodes)
 	}
 	var names []string
 	for _, node := range nodes {

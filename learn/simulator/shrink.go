@@ -33,8 +33,9 @@ func Find(plans []Plan, build Build) *Result {
 		result := Run(shrink(failure, build), build)
 		if result.Rule != failure.Rule {
 			result = failure
-			result.Detail += " The same run then ended differently, so there is no diagram. Does your code use" +
-				" a clock, a goroutine, a global variable, its own random numbers, or the order of a map?"
+			result.Detail += " Repeating the run produced a different result, so there is no diagram. Does " +
+				"your code depend on a clock, a goroutine, a global variable, its own random numbers, or " +
+				"map iteration order?"
 		}
 		result.Before = len(plan.Events)
 		return result
@@ -123,7 +124,7 @@ func Report(t T, result *Result) {
 	}
 	diagram, err := result.Save("failure.html", result.Rule)
 	if err != nil {
-		diagram = fmt.Sprint("it could not be written: ", err)
+		diagram = fmt.Sprint("could not be written: ", err)
 	}
 	t.Fatalf("\nBroken rule: %s\n\n%s\n\n%s The run ends like this:\n%s\nDiagram: %s",
 		result.Rule, result.Detail, result.origin(), result.Story(12), diagram)

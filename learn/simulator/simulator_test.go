@@ -38,7 +38,7 @@ func randomPlan(seed uint64) Plan {
 func TestFind_ShrinksAFailureToItsCauses(t *testing.T) {
 	result := Find([]Plan{randomPlan(1), randomPlan(2)}, newForgetful)
 	if result == nil || result.Rule != ruleKeep || len(result.Plan.Events) != 3 {
-		t.Fatalf("got %+v, want a failure with a request, a crash and a restart", result)
+		t.Fatalf("Find() = %+v, want a failure that is shrunk to a request, a crash and a restart", result)
 	}
 	page := result.HTML(result.Rule)
 	if !strings.Contains(page, "&lt;hello&gt;") || strings.Contains(page, "<hello>") ||
@@ -50,7 +50,7 @@ func TestFind_ShrinksAFailureToItsCauses(t *testing.T) {
 func TestRun_IsDeterminedByThePlan(t *testing.T) {
 	story := func(seed uint64) string { return Run(randomPlan(seed), newForgetful).Story(1000) }
 	if first := story(1); first != story(1) || first == story(2) {
-		t.Error("want equal runs for equal seeds, and different runs for different seeds")
+		t.Error("Run() must produce identical traces for the same seed, and different traces for different seeds")
 	}
 }
 
@@ -72,7 +72,7 @@ func TestRun_ReportsWhereANodePanics(t *testing.T) {
 	plan := Plan{Nodes: 3, Ticks: 1, Events: []Event{{At: 1, Kind: Request, Nodes: []int{1}, Request: 7}}}
 	result := Run(plan, newForgetful)
 	if result.Rule != RuleNoPanic || !strings.Contains(result.Detail, "simulator_test.go:") {
-		t.Errorf("got %q (%s), want a panic with its place", result.Rule, result.Detail)
+		t.Errorf("Run() reported %q (%s), want a panic with its source location", result.Rule, result.Detail)
 	}
 }
 
@@ -113,7 +113,8 @@ func TestSVG_KeepsTheArrowsOfABroadcastApart(t *testing.T) {
 				y := y1 + 2*part*(cy-y1) + part*part*(y1-2*cy+y2)
 				for _, other := range onLane[node] {
 					if gap := math.Abs(y - other); gap < 7 {
-						t.Errorf("two arrows from node %d are %.0f pixels apart at node %d", sender, gap, node)
+						t.Errorf("two arrows from node %d are %.0f pixels apart at node %d, want at least 7",
+							sender, gap, node)
 					}
 				}
 				onLane[node] = append(onLane[node], y)

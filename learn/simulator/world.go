@@ -14,8 +14,8 @@ import (
 
 // The rules that apply to every system.
 const (
-	RuleNoPanic = "A node must not panic, whichever messages arrive in whichever order."
-	RuleNoFlood = "Nodes must not flood the network: answering every message with more messages never ends."
+	RuleNoPanic = "A node must not panic, no matter which messages arrive or in what order."
+	RuleNoFlood = "Nodes must not flood the network by responding to every message with more messages."
 )
 
 const (
@@ -208,9 +208,9 @@ func (w *World) execute(event Event) {
 			w.nodes[node].cutOff = event.Kind == Cut && slices.Contains(nodes, node)
 		}
 		if event.Kind == Cut && len(nodes) > 0 {
-			announce(fmt.Sprintf("the network is cut between %s and the others", w.result.names(nodes)))
+			announce(fmt.Sprintf("the network is partitioned between %s and the others", w.result.names(nodes)))
 		} else if wasCut {
-			announce("the cut is healed")
+			announce("the network partition heals")
 		}
 	case Unreliable:
 		w.unreliable = true
@@ -272,7 +272,7 @@ func (w *World) lose(p packet) {
 // unless it changes the receiver's state.
 func (w *World) Send(from, to int, message any) {
 	if to < 1 || to > w.plan.Nodes {
-		w.Fail("A message must go to a node that exists.", "Node %d sent %v to node %d.", from, message, to)
+		w.Fail("A message must be sent to a node that exists.", "Node %d sent %v to node %d.", from, message, to)
 		return
 	}
 	p := packet{from: from, to: to, message: message, cause: w.current}
@@ -303,7 +303,7 @@ func (w *World) schedule(p packet, delay int) {
 	w.due[w.now+delay] = append(w.due[w.now+delay], p)
 	w.inFlight++
 	if w.inFlight > maxInFlight {
-		w.Fail(RuleNoFlood, "More than %d messages are on their way.", maxInFlight)
+		w.Fail(RuleNoFlood, "More than %d messages are in flight.", maxInFlight)
 	}
 }
 

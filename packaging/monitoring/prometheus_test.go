@@ -43,13 +43,13 @@ func TestPrometheus_FillsTheDashboard(t *testing.T) {
 
 	waitUntil(ctx, t, "three nodes are scraped", func() error {
 		if found, err := api.query(ctx, `count(up{job="vegadb"} == 1) == 3`); err != nil || !found {
-			return fmt.Errorf("not yet (%v)", err)
+			return fmt.Errorf("not all nodes are up yet (query error: %v)", err)
 		}
 		return nil
 	})
 	for title, queries := range dashboardQueries(t) {
 		for _, query := range queries {
-			waitUntil(ctx, t, fmt.Sprintf("panel %q finds data with %s", title, query), func() error {
+			waitUntil(ctx, t, fmt.Sprintf("panel %q returns data for %s", title, query), func() error {
 				found, err := api.query(ctx, query)
 				if err == nil && !found && !emptyWhenWell[title] {
 					err = fmt.Errorf("no data")
@@ -105,7 +105,7 @@ func dashboardQueries(t *testing.T) map[string][]string {
 		}
 	}
 	if len(queries) < 15 {
-		t.Fatalf("the dashboard has %d panels with queries", len(queries))
+		t.Fatalf("found %d panels with queries in the dashboard, want at least 15", len(queries))
 	}
 	return queries
 }
@@ -159,7 +159,7 @@ func startPrometheus(t *testing.T, cluster *vegadb.DevCluster) prometheus {
 		output.Close()
 		if t.Failed() {
 			log, _ := os.ReadFile(output.Name())
-			t.Logf("prometheus said:\n%s", log)
+			t.Logf("Prometheus output:\n%s", log)
 		}
 	})
 	return prometheus("http://" + addr + "/api/v1/")
@@ -214,7 +214,7 @@ func (p prometheus) checkRules(ctx context.Context, t *testing.T) {
 			}
 		}
 	}
-	waitUntil(ctx, t, "every rule was evaluated", func() error {
+	waitUntil(ctx, t, "every rule has been evaluated", func() error {
 		if err := p.get(ctx, "rules", &reply); err != nil {
 			return err
 		}
@@ -230,7 +230,7 @@ func (p prometheus) checkRules(ctx context.Context, t *testing.T) {
 	})
 	for _, rule := range reply.Data.Groups[0].Rules {
 		if rule.State == "firing" {
-			t.Errorf("%s fires in a healthy cluster", rule.Name)
+			t.Errorf("alert %s is firing, want no alerts for a healthy cluster", rule.Name)
 		}
 	}
 }
@@ -245,7 +245,7 @@ func waitUntil(ctx context.Context, t *testing.T, what string, done func() error
 		select {
 		case <-time.After(200 * time.Millisecond):
 		case <-ctx.Done():
-			t.Fatalf("%s: %v", what, err)
+			t.Fatalf("timed out waiting until %s: %v", what, err)
 		}
 	}
 }

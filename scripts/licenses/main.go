@@ -75,7 +75,7 @@ func format(notices []notice) string {
 	}
 	slices.SortStableFunc(notices[1:], func(a, b notice) int { return strings.Compare(a.names[0], b.names[0]) })
 	var b strings.Builder
-	b.WriteString("VegaDB's licence, then those of the libraries that its programs are built from.\n")
+	b.WriteString("This file contains VegaDB's license, followed by the licenses of the libraries that it uses.\n")
 	rule := strings.Repeat("=", 80)
 	for _, n := range notices {
 		fmt.Fprintf(&b, "\n%s\n%s\n%s\n\n%s\n", rule, strings.Join(n.names, "\n"), rule, n.text)
@@ -143,7 +143,7 @@ func (p pkg) addNotices(notices []notice) ([]notice, error) {
 		}
 	}
 	if !found {
-		return nil, errors.New(p.module + " has no licence file")
+		return nil, errors.New(p.module + " has no license file")
 	}
 	return notices, nil
 }

@@ -16,6 +16,6 @@ func TestLicenses_ProgramsCarryTheLicencesOfTheirLibraries(t *testing.T) {
 		t.Fatal(err)
 	}
 	if licenses.Text() != want {
-		t.Errorf("%s does not match go.mod: update it with go run ./scripts/licenses", target)
+		t.Errorf("%s is out of date; regenerate it with go run ./scripts/licenses", target)
 	}
 }

@@ -32,7 +32,8 @@ func parseDiff(diff string) (hunks []hunk, err error) {
 			before := strings.Count(h.before, "\n")
 			after := strings.Count(h.after, "\n")
 			if fmt.Sprint(before) != fields[1] || fmt.Sprint(after) != fields[2] {
-				return nil, fmt.Errorf("this hunk must count %d lines before and %d after:\n%s", before, after, fields[0])
+				return nil, fmt.Errorf("the header of this hunk must count %d lines before and %d after:\n%s",
+					before, after, fields[0])
 			}
 			hunks = append(hunks, h)
 		}

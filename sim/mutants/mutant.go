@@ -53,7 +53,7 @@ func Load(root string) (all []*Mutant, err error) {
 func (m *Mutant) parse() (err error) {
 	fields := header.FindStringSubmatch(m.Text)
 	if fields == nil {
-		return errors.New("the header is not as in sim/mutants/doc.go")
+		return errors.New("malformed header; see sim/mutants/doc.go for the format")
 	}
 	m.Tag = fields[1]
 	m.Test = fields[2]
@@ -80,7 +80,8 @@ func (m *Mutant) Apply() (map[string]string, error) {
 		}
 		// The leading newline ensures that the hunk matches only at the start of a line.
 		if n := strings.Count(files[h.file], "\n"+h.before); n != 1 {
-			return nil, fmt.Errorf("%s has these lines %d times, and must have them once:\n%s", h.file, n, h.before)
+			return nil, fmt.Errorf("%s contains these lines %d times, but must contain them exactly once:\n%s",
+				h.file, n, h.before)
 		}
 		files[h.file] = strings.Replace(files[h.file], "\n"+h.before, "\n"+h.after, 1)
 	}

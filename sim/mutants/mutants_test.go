@@ -21,7 +21,7 @@ func load(t *testing.T) []*Mutant {
 	t.Helper()
 	all, err := Load(root)
 	if err != nil || len(all) == 0 {
-		t.Fatalf("%d mutants: %v", len(all), err)
+		t.Fatalf("Load() returned %d mutants and error %v, want at least one mutant and no error", len(all), err)
 	}
 	return all
 }
@@ -60,13 +60,15 @@ func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
 	for _, m := range load(t) {
 		patch := Folder + "/" + m.Name + ".patch"
 		if !runsItsTest(t, m) {
-			t.Errorf("%s: with the build tag %q, %s has no %s. Name the test that finds this bug now.",
+			t.Errorf("%s: with the build tag %q, package %s has no test named %s. Update the header to "+
+				"name the test that now detects this bug.",
 				patch, m.Tag, m.Package, m.Test)
 		}
 		files, err := m.Apply()
 		if err != nil {
-			t.Errorf("%s no longer applies: %v\nMake the same mistake in the current code, replace the diff by "+
-				"the output of git diff -U2, undo the mistake, and check with: make mutants ARGS=%s", patch, err, m.Name)
+			t.Errorf("%s no longer applies: %v\n"+
+				"Introduce the same bug in the current code, replace the diff with the output of git diff "+
+				"-U2, revert the bug, and verify with: make mutants ARGS=%s", patch, err, m.Name)
 		}
 		for name, text := range files {
 			if _, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution); err != nil {
@@ -85,10 +87,10 @@ func TestSwitches_AreOnlyThoseOfTheLaboratory(t *testing.T) {
 		name := bug.String()
 		inExperiment := contain(t, "lab/experiments/*.go", `o\.Bug = .*"`+name+`"`)
 		if !inExperiment && !contain(t, "lab/site/page/free.js", "'"+name+"':") {
-			t.Errorf("the laboratory does not offer %s: replace its switch by a patch in %s", name, Folder)
+			t.Errorf("the laboratory does not use the switch %s; replace the switch with a patch in %s", name, Folder)
 		}
 		if !slices.ContainsFunc(all, func(m *Mutant) bool { return m.Name == name }) {
-			t.Errorf("%s has no patch in %s, so no test is known to find it", name, Folder)
+			t.Errorf("%s has no patch in %s, so no test is known to detect it", name, Folder)
 		}
 	}
 }
@@ -140,7 +142,7 @@ func TestApply_FindsHunksByTheirText(t *testing.T) {
 	got, err := apply(t, example, "a\none\ntwo\n\nthree\nfour\nfive\n")
 	want := map[string]string{"a.go": "a\none\n2\n\nthree\nfive\n", "b.go": "b\nsix\nseven\n"}
 	if err != nil || !maps.Equal(got, want) {
-		t.Errorf("got %q, %v, want %q", got, err, want)
+		t.Errorf("Apply() = %q, %v, want %q", got, err, want)
 	}
 }
 
@@ -156,7 +158,7 @@ func TestApply_RefusesAPatchThatDoesNotFit(t *testing.T) {
 		"no diff":        {head, fits, "no unified diff"},
 	} {
 		if _, err := apply(t, c.patch, c.file); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: got %v, want an error with %q", name, err, c.want)
+			t.Errorf("%s: got error %v, want an error containing %q", name, err, c.want)
 		}
 	}
 }

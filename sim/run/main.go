@@ -19,7 +19,7 @@ func main() {
 	debug.SetGCPercent(400)
 	c := world.Config{CPU: cpuTime}
 	c.Bind(flag.CommandLine)
-	flag.Uint64Var(&c.Seed, "seed", 0, "the seed")
+	flag.Uint64Var(&c.Seed, "seed", 0, "seed that determines the run")
 	flag.Parse()
 	if c.Scale {
 		debug.SetGCPercent(100)

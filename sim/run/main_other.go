@@ -9,6 +9,6 @@ import (
 
 func main() {
 	fmt.Fprintln(os.Stderr,
-		"this program needs the seeded runtime: go run ./sim builds and runs it")
+		"this binary requires the seeded runtime; use go run ./sim to build and run it")
 	os.Exit(2)
 }

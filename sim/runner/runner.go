@@ -104,11 +104,11 @@ func (p *Program) Run(ctx context.Context, seed uint64, flags ...string) *Run {
 	}
 	if json.Unmarshal(figures.Bytes(), &r.Figures) != nil {
 		r.Figures = world.Figures{Seeds: 1, Failed: 1}
-		fmt.Fprintf(&report, "BROKEN the process of seed %d has ended without a result: %v\n", seed, err)
+		fmt.Fprintf(&report, "BROKEN the process for seed %d exited without a result: %v\n", seed, err)
 	}
 	if r.Failed() {
-		fmt.Fprintf(&report, "see it: go run ./lab/serve, then %s\n", world.Link(flags...))
-		fmt.Fprintf(&report, "repeat it: go run ./sim -tags=%s %s -v\n",
+		fmt.Fprintf(&report, "to view it: go run ./lab/serve, then open %s\n", world.Link(flags...))
+		fmt.Fprintf(&report, "to reproduce it: go run ./sim -tags=%s %s -v\n",
 			p.Tags, strings.Join(flags, " "))
 	}
 	r.Report = report.String()

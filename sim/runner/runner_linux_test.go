@@ -37,7 +37,7 @@ func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 		}
 	}
 	if sum.Seeds != seeds {
-		t.Fatalf("%d of %d seeds have run", sum.Seeds, seeds)
+		t.Fatalf("%d seeds ran, want %d", sum.Seeds, seeds)
 	}
 	return sum
 }
@@ -63,7 +63,7 @@ func passUntil(t *testing.T, most int, flags string, events ...string) {
 
 func TestSeeds_Pass(t *testing.T) {
 	if sum := pass(t, suite.Size(10, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
-		t.Errorf("the runs had too few faults, events or operations:\n%v", &sum)
+		t.Errorf("want at least 10 kinds of faults and 1000 successful operations, got:\n%v", &sum)
 	}
 }
 
@@ -77,7 +77,8 @@ func TestRelay_NodesWithoutACommonGroupAreNotConnected(t *testing.T) {
 	const nodes = 7
 	idle := pass(t, 1, fmt.Sprintf("-scale -nodes %d -partitions 1 -features relay", nodes)).Idle
 	if idle.Peers == 0 || idle.Peers > nodes/2 {
-		t.Errorf("among %d nodes, %v", nodes, idle)
+		t.Errorf("idle statistics for %d nodes: %v; want more than 0 and at most %d peers per node",
+			nodes, idle, nodes/2)
 	}
 }
 
@@ -91,7 +92,7 @@ func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
 	busy := pass(t, suite.Size(1, 20), flags+"-nodes 4 -rate 200")
 	for _, reason := range []string{"size", "load"}[:suite.Size(0, 2)] {
 		if busy.Events["split for "+reason] == 0 {
-			t.Errorf("no split for %s:\n%v", reason, &busy)
+			t.Errorf("no partition was split because of its %s, want at least one:\n%v", reason, &busy)
 		}
 	}
 }
@@ -113,7 +114,7 @@ func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
 	first := pass(t, suite.Size(1, 3), "")
 	again := pass(t, suite.Size(1, 3), "-v")
 	if first.Hash == 0 || first.String() != again.String() {
-		t.Errorf("%v\nand then\n%v", &first, &again)
+		t.Errorf("running the same seeds with -v changed the results; without -v:\n%v\nwith -v:\n%v", &first, &again)
 	}
 }
 

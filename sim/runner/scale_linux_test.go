@@ -17,6 +17,7 @@ func TestScale_IdleCostAmong100NodesIsAtMostTwiceThatAmong10(t *testing.T) {
 	a := small.Idle
 	b := large.Idle
 	if b.Messages == 0 || b.Messages > 2*a.Messages || b.Bytes > 2*a.Bytes || b.CPUMs > 2*a.CPUMs {
-		t.Errorf("among 10 nodes, %v\namong 100 nodes, %v", a, b)
+		t.Errorf("idle cost with 10 nodes: %v\n"+
+			"idle cost with 100 nodes: %v\nwant at most twice the messages, bytes and CPU time", a, b)
 	}
 }

@@ -23,7 +23,7 @@ import (
 )
 
 // ErrUnsupported is returned by Build if this package cannot patch the installed Go runtime.
-var ErrUnsupported = errors.New("seeded programs need Go 1.26, and Linux or WebAssembly")
+var ErrUnsupported = errors.New("seeded programs require Go 1.26 on Linux or WebAssembly")
 
 //go:embed _runtime/seeded.go
 var addition string
@@ -147,7 +147,7 @@ func goRoot(ctx context.Context, dir string) (string, error) {
 	case err != nil:
 		return "", err
 	case !env.supported():
-		return "", fmt.Errorf("%w, not %s (GOTOOLCHAIN=%s in the environment selects it)",
+		return "", fmt.Errorf("%w, not %s (set GOTOOLCHAIN=%s to select a supported version)",
 			ErrUnsupported, env.GOVERSION, toolchain)
 	case !strings.HasPrefix(env.GOROOT, env.GOMODCACHE):
 		return env.GOROOT, nil
@@ -205,14 +205,14 @@ func editRuntime(src string) (files map[string]string, failures error) {
 		// Match the signature of the function or method, up to the opening brace of its body.
 		at := regexp.MustCompile(`(?m)^func (\(.*?\) )?` + e.function + `\(.*? \{`).FindStringIndex(text)
 		if at == nil {
-			return nil, errors.Join(failures, fmt.Errorf("%s: there is no function %s", e.file, e.function))
+			return nil, errors.Join(failures, fmt.Errorf("%s: function %s not found", e.file, e.function))
 		}
 		files[e.file] = text[:at[1]] + " " + e.statement + "; " + text[at[1]:]
 	}
 	for _, r := range replacements {
 		text := read(r.file)
 		if !strings.Contains(text, r.old) {
-			return nil, errors.Join(failures, fmt.Errorf("%s: there is no %q", r.file, r.old))
+			return nil, errors.Join(failures, fmt.Errorf("%s: text %q not found", r.file, r.old))
 		}
 		files[r.file] = strings.ReplaceAll(text, r.old, r.new)
 	}

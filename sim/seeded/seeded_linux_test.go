@@ -56,7 +56,8 @@ func TestSeeded_SeedGivesTheSameRunOnABusyMachine(t *testing.T) {
 					t.Run("again", func(t *testing.T) {
 						t.Parallel()
 						if got := run(t, seed, task); got != want {
-							t.Errorf("first:\n%s\nthen:\n%s", want, got)
+							t.Errorf("output differs between runs with the same seed; first run:\n"+
+								"%s\nlater run:\n%s", want, got)
 						}
 					})
 				}
@@ -71,7 +72,8 @@ func TestSeeded_SeedsDiffer(t *testing.T) {
 		for seed := range suite.Size[uint64](2, 5) {
 			output := run(t, seed, task)
 			if other, ok := seen[output]; ok {
-				t.Errorf("%s with seeds %d and %d: %s", task, other, seed, output)
+				t.Errorf("%s: seeds %d and %d produced the same output, want different output: %s",
+					task, other, seed, output)
 			}
 			seen[output] = seed
 		}
@@ -83,7 +85,7 @@ func TestSeeded_SeedsDiffer(t *testing.T) {
 func TestSeeded_GarbageCollectionsDoNotChangeTheRun(t *testing.T) {
 	for seed := range suite.Size[uint64](1, 5) {
 		if quiet, noisy := run(t, seed, "everything"), run(t, seed, "noise"); quiet != noisy {
-			t.Errorf("seed %d: %s; with more garbage: %s", seed, quiet, noisy)
+			t.Errorf("seed %d: output = %s, but with more garbage = %s; want them equal", seed, quiet, noisy)
 		}
 	}
 }
@@ -92,20 +94,20 @@ func TestSeeded_GarbageCollectionsDoNotChangeTheRun(t *testing.T) {
 // collections. Timers with the same deadline must fire in the same order regardless of that layout.
 func TestSeeded_OrderOfTimersDoesNotDependOnTheirHeap(t *testing.T) {
 	if alone, mixed := run(t, 1, "timers"), run(t, 1, "timers", "mixed"); alone != mixed {
-		t.Errorf("%s; among other timers: %s", alone, mixed)
+		t.Errorf("timer order = %s, but with other timers in the heap = %s; want them equal", alone, mixed)
 	}
 }
 
 func TestSeeded_TimeJumpsToTheNextTimer(t *testing.T) {
 	if got, want := run(t, 1, "clock"), "1000h0m0s\n1000h0m0s"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("output of the clock task = %q, want %q", got, want)
 	}
 }
 
 func TestSeeded_StoppedMachineDoesNotRun(t *testing.T) {
 	want := "10 11\n10 11\n20 21\nstops itself\nwas resumed"
 	if got := run(t, 1, "machines"); got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("output of the machines task = %q, want %q", got, want)
 	}
 }
 
@@ -113,7 +115,7 @@ func TestSeeded_DeadlockEndsTheProgram(t *testing.T) {
 	run(t, 1, "clock")
 	text, err := seeded.Command(t.Context(), 1, program, "deadlock").CombinedOutput()
 	if err == nil || !strings.Contains(string(text), "all goroutines are asleep") {
-		t.Errorf("a deadlocked program ended with %v and printed %s, want the runtime's report of a deadlock",
+		t.Errorf("deadlocked program exited with %v and printed %s, want the runtime's deadlock report",
 			err, text)
 	}
 }
@@ -127,13 +129,13 @@ func TestSeeded_UsersFlagsDoNotMatter(t *testing.T) {
 	}
 	got, err := seeded.Command(t.Context(), 1, other, "memory").CombinedOutput()
 	if err != nil || strings.TrimSpace(string(got)) != want {
-		t.Errorf("%v: got %s, want %s", err, got, want)
+		t.Errorf("with GOFLAGS set, output = %s (error %v), want %s", got, err, want)
 	}
 }
 
 func TestSeeded_RestartMakesTheRunIndependentOfEarlierWork(t *testing.T) {
 	if a, b := run(t, 1, "restart"), run(t, 2, "restart"); a != b {
-		t.Errorf("the run printed %s, but %s after other work before Restart", a, b)
+		t.Errorf("output = %s, but after different work before Restart = %s; want them equal", a, b)
 	}
 }
 
@@ -187,6 +189,6 @@ func TestSeeded_AnotherGoVersionIsRefused(t *testing.T) {
 	}
 	t.Setenv("PATH", dir)
 	if err := seeded.Build(t.Context(), filepath.Join(dir, "out"), "./testdata/program"); !errors.Is(err, seeded.ErrUnsupported) {
-		t.Errorf("got %v", err)
+		t.Errorf("Build with Go 1.99 returned %v, want ErrUnsupported", err)
 	}
 }

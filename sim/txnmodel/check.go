@@ -44,12 +44,12 @@ const (
 
 func (f fault) String() string {
 	return [...]string{
-		"no fault",
+		"no violation",
 		"a batch is committed in one partition and aborted in another",
-		"a batch is committed that was reported as not executed",
+		"a batch is committed after it was reported as not executed",
 		"a partition commits batches out of order",
 		"a lock remains after recovery",
-		"no single server could have given these replies and this data",
+		"the replies and the final data are not strictly serializable",
 	}[f]
 }
 
@@ -100,7 +100,7 @@ func (m *model) check(original *state) fault {
 		}
 	}
 	if m.trace != nil {
-		m.say("data at the end: %s", e.data.show(one(nKeys)-1))
+		m.say("final data: %s", e.data.show(one(nKeys)-1))
 	}
 	e.history = s.history
 	ok, known := m.verdicts[e]

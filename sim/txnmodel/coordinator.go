@@ -104,7 +104,7 @@ func (m *model) win(s *state, epoch int) bool {
 	if m.shortcut != epochWithoutFence {
 		first.high = id(epoch << 4)
 	}
-	m.say("coordinator %d begins", epoch)
+	m.say("coordinator %d starts", epoch)
 	return true
 }
 
@@ -129,7 +129,7 @@ func (m *model) begin(s *state, epoch int, jobs set, coin bool) bool {
 	*batch = newBatch(next, jobs, coin, all)
 	for i := range jobs.each {
 		s.call(i)
-		m.say("batch %v takes %d: %s", next, i+1, m.ops[i].name)
+		m.say("batch %v includes %d: %s", next, i+1, m.ops[i].name)
 	}
 	for p := range nParts {
 		if all && s.parts[p].owns != 0 {
@@ -177,7 +177,7 @@ func (m *model) copyKey(s *state, batch *batch, k, lag int) {
 	if m.large.has(k) && batch.copies[k].version != 0 {
 		batch.distant |= one(k)
 		batch.copies[k].list = 0
-		m.say("batch %v notes that %c has version %d", batch.id, 'a'+k, batch.copies[k].version)
+		m.say("batch %v records that %c has version %d", batch.id, 'a'+k, batch.copies[k].version)
 		return
 	}
 	m.say("batch %v copies %c=%v", batch.id, 'a'+k, batch.copies[k].list)
@@ -319,7 +319,7 @@ func (s *state) isPending(n int) bool {
 
 func lostText(lost bool) string {
 	if lost {
-		return " (answer lost)"
+		return " (reply lost)"
 	}
 	return ""
 }

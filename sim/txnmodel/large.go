@@ -50,6 +50,6 @@ func (m *model) executeAtLeader(s *state, batch *batch, k, lag int, history writ
 	}
 	batch.results[batch.count] = result
 	batch.count++
-	m.say("batch %v lets a leader read %c=%v", batch.id, 'a'+k, result)
+	m.say("batch %v reads %c=%v at a leader", batch.id, 'a'+k, result)
 	return true
 }

@@ -10,10 +10,10 @@ import (
 )
 
 func main() {
-	only := flag.String("only", "", "name of one scenario or shortcut")
-	wrong := flag.Bool("shortcuts", false, "show the counter-examples")
-	walks := flag.Int("random", 0, "number of random scenarios, instead of the exhaustive search")
-	limit := flag.Int("limit", 30_000_000, "give up after so many states of a scenario")
+	only := flag.String("only", "", "run only the scenario or shortcut with this name")
+	wrong := flag.Bool("shortcuts", false, "print a counterexample for each shortcut")
+	walks := flag.Int("random", 0, "run this many random scenarios instead of the exhaustive search")
+	limit := flag.Int("limit", 30_000_000, "maximum number of states to explore per scenario")
 	flag.Parse()
 	ok := true
 	switch {
@@ -77,14 +77,14 @@ func refute(out io.Writer, only string, walks, limit int) (refuted bool) {
 func describe(m *model, res result) string {
 	if res.fault != none {
 		steps := strings.Join(m.tell(res.path), "\n    ")
-		return fmt.Sprintf("    %s\n  FAULT in the scenario %s: %v", steps, m.name, res.fault)
+		return fmt.Sprintf("    %s\n  VIOLATION in scenario %s: %v", steps, m.name, res.fault)
 	}
-	text := fmt.Sprintf("%-16s %10d states %8d histories: no fault", m.name, res.states, res.histories)
+	text := fmt.Sprintf("%-16s %10d states %8d histories: no violation", m.name, res.states, res.histories)
 	if res.commits > 0 {
 		text += fmt.Sprintf(", %d batches committed", res.commits)
 	}
 	if !res.complete {
-		text += ", but the search was cut short"
+		text += ", but the search stopped at the state limit"
 	}
 	return text
 }

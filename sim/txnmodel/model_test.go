@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-var update = flag.Bool("update", false, "write the counter-examples anew")
+var update = flag.Bool("update", false, "regenerate testdata/counter-examples.txt")
 
 func TestProtocol_NoOrderOfEventsBreaksIt(t *testing.T) {
 	quick := " readers read-locks sessions absent two-keys expiry backup-and-job old-reads large "
@@ -18,14 +18,14 @@ func TestProtocol_NoOrderOfEventsBreaksIt(t *testing.T) {
 			continue
 		}
 		if m, res := search(sc.name, correct, 0, 1_000_000); res.fault != none || !res.complete {
-			t.Error(describe(m, res))
+			t.Errorf("want a complete search without violations, got:\n%s", describe(m, res))
 		}
 	}
 }
 
 func TestProtocol_NoRandomWalkBreaksIt(t *testing.T) {
 	if m, res := search("", correct, suite.Size(200, 5000), 0); res.fault != none || res.commits == 0 {
-		t.Error(describe(m, res))
+		t.Errorf("want at least one commit and no violations, got:\n%s", describe(m, res))
 	}
 }
 
@@ -33,7 +33,7 @@ func TestShortcuts_EachHasItsCounterExample(t *testing.T) {
 	const path = "testdata/counter-examples.txt"
 	var got strings.Builder
 	if !refute(&got, "", 0, 1_000_000) {
-		t.Fatal("a shortcut is not refuted:\n", &got)
+		t.Fatalf("at least one shortcut has no counterexample:\n%s", &got)
 	}
 	if *update {
 		if err := os.WriteFile(path, []byte(got.String()), 0o644); err != nil {
@@ -41,6 +41,7 @@ func TestShortcuts_EachHasItsCounterExample(t *testing.T) {
 		}
 	}
 	if want, err := os.ReadFile(path); err != nil || string(want) != got.String() {
-		t.Errorf("%s differs (%v); if that is intended, run go test ./sim/txnmodel -update", path, err)
+		t.Errorf("counterexamples do not match %s (read error: %v); to update it, run go test "+
+			"./sim/txnmodel -update", path, err)
 	}
 }

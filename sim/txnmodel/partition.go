@@ -97,7 +97,7 @@ const (
 )
 
 func (r answer) String() string {
-	return [...]string{"refused, old epoch", "no", "prepared", "committed", "done"}[r]
+	return [...]string{"rejected, stale epoch", "no", "prepared", "committed", "done"}[r]
 }
 
 // prepare applies the PREPARE entry of batch n in partition p, and returns the partition's vote.

@@ -35,7 +35,7 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 	}
 	if o.kind == read && m.shortcut == checkBeforeRead && !s.called.has(i) {
 		s.call(i)
-		m.say("%d: %s finds no lock", i+1, o.name)
+		m.say("%d: %s sees that its keys are unlocked", i+1, o.name)
 		return true
 	}
 	s.call(i)
@@ -43,7 +43,7 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 	if o.kind == job {
 		part.sessions |= one(i)
 		s.remembered[i] = reply
-		m.say("%c: executes %d alone%s", 'A'+p, i+1, lostText(lost))
+		m.say("%c: executes %d locally%s", 'A'+p, i+1, lostText(lost))
 	}
 	if !lost {
 		m.reply(s, i, reply)

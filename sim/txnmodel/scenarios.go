@@ -93,5 +93,5 @@ func scenarioNamed(name string) scenario {
 			return sc
 		}
 	}
-	panic("no scenario " + name)
+	panic("unknown scenario " + name)
 }

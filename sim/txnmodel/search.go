@@ -105,7 +105,7 @@ func (m *model) tell(path []int) (lines []string) {
 		m.events[e](&s)
 	}
 	if s.invariants() == none {
-		m.say("-- a new coordinator recovers what is pending")
+		m.say("-- a new coordinator recovers the pending batches")
 		m.check(&s)
 	}
 	return lines

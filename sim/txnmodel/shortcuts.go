@@ -40,28 +40,37 @@ var shortcuts = []struct {
 	name, scenario, text string
 }{
 	{readPastLock, "read-past-lock", "readers", "a read returns the old value of a locked key"},
-	{noReadLocks, "no-read-locks", "read-locks", "keys that were only read are checked, but not locked"},
-	{locksInMemory, "locks-in-memory", "readers", "only the leader's memory has the locks"},
-	{checkBeforeRead, "check-before-read", "two-keys", "a read looks at the locks before it takes the stripes"},
-	{askWithoutFence, "ask-without-fence", "readers", "recovery asks with a read instead of a log entry"},
-	{successorTimesOut, "successor-times-out", "readers", "a new coordinator aborts if a partition is silent"},
+	{noReadLocks, "no-read-locks", "read-locks", "keys that were only read are validated but not locked"},
+	{locksInMemory, "locks-in-memory", "readers", "locks are stored only in the leader's memory"},
+	{checkBeforeRead, "check-before-read", "two-keys", "a read checks for transaction locks before it " +
+		"acquires the lock stripes"},
+	{askWithoutFence, "ask-without-fence", "readers", "recovery queries partitions with a read " +
+		"instead of a log entry"},
+	{successorTimesOut, "successor-times-out", "readers", "a new coordinator aborts if a partition does not respond"},
 	{finishIgnoresEpoch, "finish-ignores-epoch", "readers", "FINISH is accepted from an old coordinator"},
-	{forgetNo, "forget-no", "retry", "a partition does not remember that it has voted no"},
-	{lastOutcomeOnly, "last-outcome-only", "outcomes", "a partition remembers only its last committed batch"},
-	{sessionWithWrites, "session-with-writes", "sessions", "the session is stored where the job has written"},
+	{forgetNo, "forget-no", "retry", "a partition does not record that it voted no"},
+	{lastOutcomeOnly, "last-outcome-only", "outcomes", "a partition records only its last committed batch"},
+	{sessionWithWrites, "session-with-writes", "sessions", "the session is stored in a partition that " +
+		"the job wrote to"},
 	{sessionNotLocked, "session-not-locked", "sessions", "PREPARE locks keys, but not sessions"},
 	{collectOnce, "collect-once", "mget", "MGET is one linearizable read in each partition"},
 	{validatePastLock, "validate-past-lock", "mget", "the second step of MGET compares versions and ignores locks"},
-	{absentIsVersionZero, "absent-is-version-zero", "absent", "a key that is absent twice counts as unchanged"},
+	{absentIsVersionZero, "absent-is-version-zero", "absent", "a key that is absent in both steps is " +
+		"considered unchanged"},
 	{expireReadLocked, "expire-read-locked", "expiry", "a key that the batch has only read may expire"},
 	{splitWhilePending, "split-while-pending", "split", "a partition splits while a batch is pending"},
 	{noBorderCheck, "no-border-check", "backup", "PREPARE does not check the partition's slots"},
-	{markWithoutLocks, "mark-without-locks", "backup", "a backup is a mark in each log, and writes go on"},
-	{epochWithoutFence, "epoch-without-fence", "without-a", "a coordinator begins without a FENCE in partition A"},
-	{replyNotStored, "reply-not-stored", "no-write", "a job that has written nothing is answered like a read"},
-	{versionAfterValue, "version-after-value", "old-copies", "a copy's version is read later than its value"},
-	{validateAtFollower, "validate-at-follower", "old-reads", "the second step of MGET asks any replica"},
-	{copyAfterSplit, "copy-after-split", "old-split", "a replica calls a key absent whose slot it has given away"},
-	{executeAnyVersion, "execute-any-version", "large", "a leader executes a command on whatever value it has"},
-	{executeWithoutHistory, "execute-without-history", "large", "a command travels without the batch's writes"},
+	{markWithoutLocks, "mark-without-locks", "backup", "a backup marks a position in each log without " +
+		"blocking writes"},
+	{epochWithoutFence, "epoch-without-fence", "without-a", "a coordinator starts without a FENCE in partition A"},
+	{replyNotStored, "reply-not-stored", "no-write", "a job that wrote nothing is treated as a read, so " +
+		"its reply is not stored"},
+	{versionAfterValue, "version-after-value", "old-copies", "a copy's version is read after its value"},
+	{validateAtFollower, "validate-at-follower", "old-reads", "the second step of MGET may query any replica"},
+	{copyAfterSplit, "copy-after-split", "old-split", "a replica reports a key as absent after its slot " +
+		"has moved to another partition"},
+	{executeAnyVersion, "execute-any-version", "large", "a leader executes a command without checking the " +
+		"value's version"},
+	{executeWithoutHistory, "execute-without-history", "large", "a command is sent to the leader without " +
+		"the batch's earlier writes"},
 }

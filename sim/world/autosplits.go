@@ -39,7 +39,8 @@ func (w *World) endsAutoSplits() bool {
 	prevented := len(st.Splits.Crossed)+len(st.Splits.NoMemory) > 0
 	nodes := status.New(st).Members() // excludes drained nodes
 	if nodes > st.Replicas && len(st.Partitions)*st.Replicas < 4*nodes && !prevented {
-		w.fail("%d nodes have only %d partitions with %d replicas", nodes, len(st.Partitions), st.Replicas)
+		w.fail("too few automatic splits: %d nodes have only %d partitions with %d replicas each",
+			nodes, len(st.Partitions), st.Replicas)
 	}
 	return w.sets("auto-split", "off")
 }
@@ -49,7 +50,7 @@ func (w *World) endsAutoSplits() bool {
 func (w *World) setEventually(key, value string) bool {
 	ctx, cancel := w.liveness()
 	defer cancel()
-	return w.eventually(ctx, "the setting "+key, func() error { return w.operator.set(key, value) })
+	return w.eventually(ctx, "setting "+key, func() error { return w.operator.set(key, value) })
 }
 
 // setAndWait is like setEventually, but also waits for the new value to reach all nodes.

@@ -127,7 +127,8 @@ func (v *batches) finished(m *txn.Finish, partition int) {
 	}
 	votes := v.votes(b)
 	if len(b.committed) > 0 && (len(b.aborted) > 0 || len(votes) < b.participants) {
-		v.w.fail("batch %v of %d partitions is prepared in %v, committed in %v and aborted in %v",
+		v.w.fail("transaction batch %v with %d partitions is not atomic: prepared in %v, committed in "+
+			"%v, aborted in %v",
 			b.id, b.participants, votes, b.committed, b.aborted)
 	}
 	if m.Epoch > m.ID.Epoch {
@@ -153,8 +154,8 @@ func (v *batches) awaitFinished() {
 	for _, b := range v.all {
 		for b.pending() {
 			if time.Since(began) > pendingLimit {
-				v.w.fail("batch %v, begun %v ago, is still pending after %v without faults: "+
-					"it is prepared in the partitions %v, committed in %v and aborted in %v",
+				v.w.fail("transaction batch %v, started %v ago, is still pending after %v without faults: "+
+					"prepared in partitions %v, committed in %v, aborted in %v",
 					b.id, time.Since(b.since), pendingLimit, b.prepared, b.committed, b.aborted)
 				return
 			}

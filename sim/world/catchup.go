@@ -88,7 +88,7 @@ func (d drill) catchUp() error {
 	}
 	for !behind.passesReadiness() {
 		if !sleepAbout(d.ctx, d.faultRand, 50) {
-			return fmt.Errorf("%s: node %d does not catch up", c.name, behind.number)
+			return fmt.Errorf("%s: node %d did not catch up in time", c.name, behind.number)
 		}
 	}
 	if d.diskBytes() != unlimited {
@@ -100,7 +100,8 @@ func (d drill) catchUp() error {
 		return nil
 	}
 	if installed := behind.running.node.Facts().Cluster.Snapshots.Installed; (installed > 0) != c.snapshot {
-		return fmt.Errorf("%s: node %d has installed %d snapshots", c.name, behind.number, installed)
+		return fmt.Errorf("%s: node %d installed an unexpected number of snapshots (%d)",
+			c.name, behind.number, installed)
 	}
 	d.countEvent("catch-up " + c.name)
 	return nil

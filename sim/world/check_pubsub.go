@@ -109,7 +109,8 @@ func (s *subscription) judge(m *message) string {
 	case m.list != "" && m.position == 0:
 		return fmt.Sprintf("2, only committed: %v arrived, but its write is not in %s", m, m.list)
 	case s.got[i].announced != 0 && s.got[i].announced != m.position:
-		return fmt.Sprintf("2, only committed: %v arrived from an attempt that made write %d", m, s.got[i].announced)
+		return fmt.Sprintf("2, only committed: %v arrived from a failed attempt that produced write %d",
+			m, s.got[i].announced)
 	case overtaking >= 0 && m.sentAt > s.confirmedAt:
 		// Messages sent before the subscription are exempt, because a commit from before a power
 		// failure may be recovered late.

@@ -58,31 +58,35 @@ type Config struct {
 
 // Bind defines flags in fs that set the fields of c, except for the seed.
 func (c *Config) Bind(fs *flag.FlagSet) {
-	fs.IntVar(&c.Nodes, "nodes", c.Nodes, "machines; 0: by the seed")
-	fs.IntVar(&c.Partitions, "partitions", c.Partitions, "partitions; 0: by the seed")
-	fs.IntVar(&c.Clients, "clients", c.Clients, "clients; 0: by the seed")
-	fs.IntVar(&c.Keys, "keys", c.Keys, "registers, and as many counters; 0: by the seed")
-	fs.IntVar(&c.SafetyMs, "safety-ms", c.SafetyMs, "how long faults come, in simulated ms; 0: 6000")
-	fs.IntVar(&c.LivenessMs, "liveness-ms", c.LivenessMs, "how long recovery may take when they have ended; 0: 15000")
+	fs.IntVar(&c.Nodes, "nodes", c.Nodes, "number of machines (0 lets the seed choose)")
+	fs.IntVar(&c.Partitions, "partitions", c.Partitions, "number of partitions (0 lets the seed choose)")
+	fs.IntVar(&c.Clients, "clients", c.Clients, "number of clients (0 lets the seed choose)")
+	fs.IntVar(&c.Keys, "keys", c.Keys, "number of registers, and also of counters (0 lets the seed choose)")
+	fs.IntVar(&c.SafetyMs, "safety-ms", c.SafetyMs, "how long to inject faults, in simulated ms (0 means 6000)")
+	fs.IntVar(&c.LivenessMs, "liveness-ms", c.LivenessMs, "time allowed for recovery after the faults "+
+		"stop, in simulated ms (0 means 15000)")
 	fs.StringVar(&c.Faults, "faults", c.Faults,
-		"`kinds` of faults, with commas; none; empty: by the seed. "+strings.Join(kinds, " "))
-	fs.IntVar(&c.EveryMs, "every-ms", c.EveryMs, "average time between two faults, in simulated ms; 0: by the seed")
-	fs.IntVar(&c.Rate, "rate", c.Rate, "operations on single keys per simulated second; 0: by the seed")
+		"comma-separated `kinds` of faults, or none (default: set by the seed): "+strings.Join(kinds, " "))
+	fs.IntVar(&c.EveryMs, "every-ms", c.EveryMs, "average interval between faults, in simulated ms (0 lets "+
+		"the seed choose)")
+	fs.IntVar(&c.Rate, "rate", c.Rate, "single-key operations per simulated second (0 lets the seed choose)")
 	fs.StringVar(&c.Features, "features", c.Features,
-		"optional `parts` of a run, with commas; none; empty: by the seed. "+strings.Join(featureNames(), " "))
-	fs.StringVar(&c.Mutant, "mutant", c.Mutant, fmt.Sprint("switch on one of the laboratory's bugs: ", mutant.All()))
+		"comma-separated optional `parts`, or none (default: set by the seed): "+strings.Join(featureNames(), " "))
+	fs.StringVar(&c.Mutant, "mutant", c.Mutant, fmt.Sprint("enable one of the laboratory's deliberate bugs: ",
+		mutant.All()))
 	fs.BoolVar(&c.Scale, "scale", c.Scale,
-		"a large cluster (default: 100 nodes) through joins, the loss of a zone and drains, and its idle cost")
-	fs.IntVar(&c.Clusters, "clusters", c.Clusters, "with -scale: measure only the idle cost, of this many equal clusters")
-	fs.BoolVar(&c.Verbose, "v", c.Verbose, "print the logs of the nodes")
+		"measure the idle cost of a large cluster (100 nodes by default), then test joins, a zone outage and drains")
+	fs.IntVar(&c.Clusters, "clusters", c.Clusters, "with -scale, run this many identical clusters and "+
+		"measure only their idle cost")
+	fs.BoolVar(&c.Verbose, "v", c.Verbose, "print the nodes' logs")
 }
 
 // Check returns an error if c refers to an unknown mutant, fault kind or feature.
 func (c *Config) Check() error {
 	if _, known := mutant.Named(c.Mutant); !known && c.Mutant != "" {
-		return fmt.Errorf("there is no switch for a bug %q, only for %v", c.Mutant, mutant.All())
+		return fmt.Errorf("unknown mutant %q; choose one of %v", c.Mutant, mutant.All())
 	}
-	if err := checkNames("kind of faults", c.Faults, kinds); err != nil {
+	if err := checkNames("fault kind", c.Faults, kinds); err != nil {
 		return err
 	}
 	return checkNames("feature", c.Features, featureNames())
@@ -91,7 +95,7 @@ func (c *Config) Check() error {
 func checkNames(what, list string, known []string) error {
 	for name := range strings.SplitSeq(list, ",") {
 		if name != "" && name != "none" && !slices.Contains(known, name) {
-			return fmt.Errorf("there is no %s %q: %v", what, name, known)
+			return fmt.Errorf("unknown %s %q; choose from %v", what, name, known)
 		}
 	}
 	return nil

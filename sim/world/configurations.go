@@ -39,14 +39,14 @@ func (w *World) reconfigures(group uint32, next *raftgroup.Configuration) {
 // if the change is valid.
 func (l *configHistory) violation(next *raftgroup.Configuration) string {
 	if len(next.Voters) == 0 || !majoritiesOverlap(l.last, next) {
-		return "two majorities need not have a replica in common"
+		return "the old and new majorities may not have a replica in common"
 	}
 	if len(except(next.Voters, slices.Concat(l.last.Voters, l.last.Learners, l.last.Outgoing))) > 0 {
-		return "a new voter was no learner"
+		return "a replica became a voter without first being a learner"
 	}
 	for _, r := range next.Replicas() {
 		if node, known := l.nodes[r.ID]; known && (node != r.Node || !l.last.Has(r.ID)) {
-			return "the id of a replica is used again"
+			return "a replica ID was reused"
 		}
 	}
 	return ""

@@ -30,7 +30,7 @@ func (w *World) damage(m *machine, choose func(*disk) []string) {
 	w.cutPower(m)
 	for _, name := range choose(m.disk) {
 		if err := m.disk.damage(name); err != nil {
-			w.fail("the simulator cannot damage %s: %v", name, err)
+			w.fail("the simulator failed to corrupt %s: %v", name, err)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func (d *disk) damage(name string) error {
 	}
 	d.damaged = true
 	d.w.log.Info("FAULT "+how, "file", name)
-	d.w.countEvent("file damaged")
+	d.w.countEvent("file corrupted")
 	return nil
 }
 

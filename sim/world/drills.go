@@ -93,7 +93,7 @@ func (d drill) wrongClock() error {
 		return err
 	}
 	if _, err := d.db.TTL(d.ctx, d.key); err != nil {
-		return fmt.Errorf("a key that expires in an hour: %w", err)
+		return fmt.Errorf("reading the TTL of a key that expires in an hour: %w", err)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (d drill) wipedDisk() error {
 	if db, err := d.operator.connect(ctx, newcomer); err == nil {
 		defer db.Close()
 		if _, err := db.Put(ctx, d.key, nil); err == nil {
-			return errors.New("a node without its disk takes writes as a cluster of its own")
+			return errors.New("a node with a wiped disk formed its own cluster and accepted a write")
 		}
 	}
 	d.wipe(newcomer)
@@ -191,7 +191,7 @@ func (w *World) setLinksOf(m *machine, p simnet.Path) {
 func (w *World) checkNoElection(cause string) error {
 	st, err := w.operator.status()
 	if err == nil && st.Partitions[0].Term != w.placed.Partitions[0].Term {
-		err = errors.New(cause + " has caused an election")
+		err = errors.New(cause + " caused an election")
 	}
 	return err
 }

@@ -29,7 +29,7 @@ var faults = []fault{
 		m.disk.cut = func() { w.cutPower(m) }
 		m.disk.cutAt = 1 + w.faultRand.IntN(60)
 	}},
-	{kindPower, "power cut of all", func(w *World, _ *machine) {
+	{kindPower, "power cut on all machines", func(w *World, _ *machine) {
 		for _, m := range w.present() {
 			w.cutPower(m)
 		}
@@ -42,7 +42,7 @@ var faults = []fault{
 	{kindLinks, "link cut", func(w *World, m *machine) {
 		w.link(m, w.other(m), cutPath)
 	}},
-	{kindLinks, "machine cut off", func(w *World, m *machine) {
+	{kindLinks, "machine isolated", func(w *World, m *machine) {
 		way := w.faultRand.IntN(3) // 0 cuts both directions; 1 and 2 cut only one
 		for _, o := range w.machines {
 			if o != m {
@@ -78,9 +78,9 @@ var faults = []fault{
 		w.route(from, to, cutPath)
 		w.later(w.short(), func() { w.net.Reset(from, to) })
 	}},
-	{kindLinks, "client cut off", func(w *World, m *machine) { w.route(w.anyClient(), m.address, cutPath) }},
+	{kindLinks, "client isolated", func(w *World, m *machine) { w.route(w.anyClient(), m.address, cutPath) }},
 	{kindDamage, "damage", func(w *World, m *machine) { w.damage(m, (*disk).anyFile) }},
-	{kindDamage, "damage of snapshots", func(w *World, m *machine) { w.damage(m, (*disk).snapshotsOfOne) }},
+	{kindDamage, "snapshots corrupted", func(w *World, m *machine) { w.damage(m, (*disk).snapshotsOfOne) }},
 	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
 	{kindDisk, "disk about to fail", func(w *World, m *machine) {
 		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}

@@ -47,8 +47,8 @@ type Idle struct {
 
 // String returns a human-readable summary.
 func (i Idle) String() string {
-	return fmt.Sprintf("per node and second: %.0f messages (the busiest node: %.0f) with %.0f bytes to %.1f peers, "+
-		"%.2f ms of a processor", i.Messages, i.MostMessages, i.Bytes, i.Peers, i.CPUMs)
+	return fmt.Sprintf("per node per second: %.0f messages (%.0f on the busiest node), %.0f bytes, %.1f "+
+		"peers, %.2f ms of CPU time", i.Messages, i.MostMessages, i.Bytes, i.Peers, i.CPUMs)
 }
 
 // Counts maps the name of an event to the number of times it occurred.
@@ -87,7 +87,7 @@ func (f *Figures) Add(o *Figures) {
 
 // String returns a human-readable summary.
 func (f *Figures) String() string {
-	text := fmt.Sprintf("%-11s %d clusters, %d failed, %.1f simulated minutes, %d starts of nodes, hash %016x\n",
+	text := fmt.Sprintf("%-11s %d clusters, %d failed, %.1f simulated minutes, %d node starts, hash %016x\n",
 		"seeds",
 		f.Seeds, f.Failed, float64(f.SimulatedMs)/60_000, f.NodeStarts, f.Hash)
 	text += f.Features.line("features") + f.Faults.line("faults") + f.Events.line("events") +
@@ -96,7 +96,7 @@ func (f *Figures) String() string {
 		text += fmt.Sprintf("%-11s %v\n", "idle", f.Idle)
 	}
 	for _, s := range f.Phases {
-		text += fmt.Sprintf("%-11s %s: %.1f s, %d changes of the meta state\n",
+		text += fmt.Sprintf("%-11s %s: %.1f s, %d meta state changes\n",
 			"phase", s.Name, float64(s.Ms)/1000, s.MetaChanges)
 	}
 	return text

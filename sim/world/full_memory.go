@@ -57,26 +57,28 @@ func (d drill) shortMemory() error {
 	defer func() { process.memory.heap = 0 }()
 	time.Sleep(failoverTime)
 	if lowered := limit(); lowered >= normalLimit && !d.cfg.uses(featureCache) {
-		return fmt.Errorf("the memory limit is %d bytes during a shortage, and was %d before", lowered, normalLimit)
+		return fmt.Errorf("the memory limit is %d bytes during a memory shortage, want less than %d",
+			lowered, normalLimit)
 	}
 
 	filler := d.fillerKeys()[0]
 	ctx, cancel := context.WithTimeout(d.ctx, time.Second)
 	defer cancel()
 	if _, err := d.db.Put(ctx, filler, make([]byte, fillerBytes)); err == nil {
-		return errors.New("a write has added data although a healthy replica has no memory left")
+		return errors.New("a write added data although a healthy replica is out of memory")
 	}
 	if _, err := d.db.Get(d.ctx, d.key); err != nil {
-		return fmt.Errorf("a read fails during a shortage of memory: %w", err)
+		return fmt.Errorf("a read failed during a memory shortage: %w", err)
 	}
 	if _, err := d.db.Delete(d.ctx, d.key); err != nil {
-		return fmt.Errorf("a deletion fails during a shortage of memory: %w", err)
+		return fmt.Errorf("a deletion failed during a memory shortage: %w", err)
 	}
 
 	process.memory.heap = 0
 	time.Sleep(failoverTime)
 	if restored := limit(); restored != normalLimit {
-		return fmt.Errorf("the memory limit is %d bytes after a shortage, and was %d before", restored, normalLimit)
+		return fmt.Errorf("the memory limit is %d bytes after a memory shortage, want the original %d",
+			restored, normalLimit)
 	}
 	return d.put(nil)
 }
@@ -92,7 +94,7 @@ func (d drill) fullMemory() error {
 	}
 	time.Sleep(time.Second)
 	if err := d.addFillers(10 * time.Millisecond); !errors.Is(err, client.ErrMemoryLimit) {
-		return fmt.Errorf("writes beyond the limit of a healthy replica end with %v", err)
+		return fmt.Errorf("writing past the memory limit of a healthy replica returned %v, want ErrMemoryLimit", err)
 	}
 
 	fault := pick(d.faultRand, lastingFaults)
@@ -106,7 +108,8 @@ func (d drill) fullMemory() error {
 	for _, command := range [][]string{append([]string{"del"}, d.fillerKeys()...), {"set", d.key, ""}} {
 		for err := errorOf(u.redis.do(ctx, command...)); err != nil; err = errorOf(u.redis.do(ctx, command...)) {
 			if !sleepAbout(ctx, d.faultRand, 200) {
-				return fmt.Errorf("during a lasting %s of a full node, %s fails: %w", fault.name, command[0], err)
+				return fmt.Errorf("during a persistent fault (%s) on a full node, %s failed: %w",
+					fault.name, command[0], err)
 			}
 		}
 	}
@@ -130,10 +133,10 @@ func (d drill) outgrown() error {
 		return err
 	}
 	if !slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.OutOfMemory }) {
-		return errors.New("the status does not name the node that has no room")
+		return errors.New("the status does not report that a node is out of memory")
 	}
 	if used := small.running.node.Facts().Memory.UsedBytes; used > smallLimit*3/2 {
-		return fmt.Errorf("a node with a limit of %d bytes has taken %d", smallLimit, used)
+		return fmt.Errorf("a node with a memory limit of %d bytes is using %d bytes", smallLimit, used)
 	}
 	if err := d.put(nil); err != nil {
 		return err

@@ -64,7 +64,7 @@ func (w *World) drillForming() error {
 func (w *World) checkKept(key string) (err error) {
 	ctx, cancel := w.liveness()
 	defer cancel()
-	w.eventually(ctx, "a read of "+key, func() error {
+	w.eventually(ctx, "reading "+key, func() error {
 		err = w.operator.with(askTimeout, func(ctx context.Context, db *client.Client) error {
 			_, err := db.TTL(ctx, key)
 			return err
@@ -93,7 +93,7 @@ func (d drill) emptyVolumes() error {
 		successor := d.wipe(old)
 		for !successor.passesReadiness() {
 			if d.ctx.Err() != nil {
-				return fmt.Errorf("node %d does not become ready", successor.number)
+				return fmt.Errorf("node %d did not become ready in time", successor.number)
 			}
 			time.Sleep(5 * time.Millisecond)
 		}
@@ -139,11 +139,12 @@ func (d drill) bridge() error {
 	}
 	for i, p := range before.Partitions {
 		if p.Leader == d.leader.id || p.Leader == far.id || p.Term != after.Partitions[i].Term {
-			return fmt.Errorf("partition %d is led by an end of the broken link, or its leader still changes", i)
+			return fmt.Errorf("partition %d is led by a node at one end of the broken link, or its leader "+
+				"is still changing", i)
 		}
 	}
 	if !slices.ContainsFunc(after.Nodes, func(n wire.NodeStatus) bool { return len(n.Unreachable) > 0 }) {
-		return errors.New("the status does not name the broken link")
+		return errors.New("the status does not report the broken link")
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ const (
 func (d drill) lasting() error {
 	for slices.ContainsFunc(d.present(), func(m *machine) bool { return !m.passesReadiness() }) {
 		if !sleepAbout(d.ctx, d.faultRand, 50) {
-			return errors.New("a node of a healthy cluster is not ready")
+			return errors.New("a node in a healthy cluster is not ready")
 		}
 	}
 	fault := pick(d.faultRand, lastingFaults)
@@ -92,7 +92,8 @@ func (d drill) lasting() error {
 	for _, m := range d.present() {
 		clients.Go(func() {
 			if err := d.checkService(ctx, m, m == sick); err != nil {
-				d.fail("during a lasting %s of node %d: node %d %v", fault.name, sick.number, m.number, err)
+				d.fail("during a persistent fault (%s) on node %d: node %d %v",
+					fault.name, sick.number, m.number, err)
 			}
 		})
 	}
@@ -128,9 +129,9 @@ func (d drill) checkService(ctx context.Context, m *machine, isSick bool) error 
 		case !ready && !isSick:
 			return errors.New("belongs to the majority, but is not ready")
 		case ready && mustSucceed && err != nil:
-			return fmt.Errorf("is ready, but fails %s: %w", command[0], err)
+			return fmt.Errorf("is ready, but %s failed: %w", command[0], err)
 		case !time.Now().Before(deadline) && m.ready() && !m.running.paused:
-			return fmt.Errorf("neither answers %s nor closes the connection", command[0])
+			return fmt.Errorf("neither replied to %s nor closed the connection", command[0])
 		}
 	}
 	return nil

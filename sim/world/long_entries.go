@@ -48,7 +48,7 @@ func (d drill) longCommand() error {
 			return err
 		}
 		if took := time.Since(sent); took > promised {
-			return fmt.Errorf("a write has waited %v for a long command in another partition", took)
+			return fmt.Errorf("a write waited %v for a long command in another partition", took)
 		}
 		time.Sleep(promised)
 	}

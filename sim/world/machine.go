@@ -117,7 +117,7 @@ func (m *machine) fatal(l *processRun, err error) {
 	if m.running != l {
 		return
 	}
-	m.w.log.Warn("the process ends", "node", m.number, "err", err)
+	m.w.log.Warn("the process is exiting", "node", m.number, "err", err)
 	if m.w.stage != nil {
 		m.w.stage.fatal(m, err)
 		return
@@ -127,10 +127,10 @@ func (m *machine) fatal(l *processRun, err error) {
 	case m.disk.failed, !l.ready && diskFull, vfs.OutOfDescriptors(err) && !l.ready:
 	case errors.Is(err, node.ErrPendingTransaction): // resolved by a later start with a peer address
 	case m.disk.damaged && !l.ready:
-		m.w.countEvent("damaged disk refused")
+		m.w.countEvent("corrupt disk rejected")
 		m.gone = true
 	default:
-		m.w.fail("node %d ends: %v", m.number, err)
+		m.w.fail("node %d exited unexpectedly: %v", m.number, err)
 		m.gone = len(m.w.present()) > 1
 	}
 	m.startSoon()
@@ -157,7 +157,7 @@ func (m *machine) restart() {
 		ctx, cancel := timeLimit(5 * time.Second)
 		defer cancel()
 		if err := l.node.Close(ctx); err != nil {
-			m.w.log.Warn("the node has not stopped in order", "node", m.number, "err", err)
+			m.w.log.Warn("the node did not shut down gracefully", "node", m.number, "err", err)
 		}
 		m.startSoon()
 		m.kill()

@@ -113,7 +113,7 @@ func (n *neighbours) use(ctx context.Context, db *client.Client, m *machine) {
 		return
 	}
 	if value < least {
-		n.w.fail("the counter %s is %d at node %d, but must be at least %d after earlier replies",
+		n.w.fail("counter %s is %d on node %d, want at least %d given earlier replies",
 			n.key, value, m.number, least)
 	}
 	n.highest = max(n.highest, value)

@@ -24,7 +24,7 @@ func (w *World) awaitConvergence() bool {
 	pause := func(since time.Duration) time.Duration { return 250*time.Millisecond + min(since/4, 5*time.Second) }
 	for began := time.Now(); len(w.result.Broken) == 0; time.Sleep(pause(time.Since(began))) {
 		st, err := w.operator.status()
-		wrong := fmt.Sprint("no status: ", err)
+		wrong := fmt.Sprint("cannot get the status: ", err)
 		if err == nil {
 			w.operator.cleanUp(st)
 			w.acceptDamagedUsers(st)
@@ -36,7 +36,7 @@ func (w *World) awaitConvergence() bool {
 		}
 		w.log.Debug("not converged: " + wrong)
 		if time.Since(began) > timeout {
-			w.fail("the cluster has not converged within %v: %s\n%+v", timeout, wrong, *st)
+			w.fail("the cluster did not converge within %v: %s\n%+v", timeout, wrong, *st)
 		}
 	}
 	return false
@@ -79,16 +79,16 @@ func (w *World) misplaced(st *wire.ClusterStatus) string {
 func (w *World) wrongMembers(v *status.View) string {
 	present := w.present()
 	if len(present) != len(v.Status.Nodes) {
-		return fmt.Sprintf("%d members on %d machines", len(v.Status.Nodes), len(present))
+		return fmt.Sprintf("the cluster has %d members, but there are %d machines", len(v.Status.Nodes), len(present))
 	}
 	for _, m := range present {
 		switch n := v.Node(m.id); {
 		case !m.ready():
 			return fmt.Sprintf("node %d is not ready", m.number)
 		case n == nil || n.Leaving:
-			return fmt.Sprintf("node %d has not joined or not left", m.number)
+			return fmt.Sprintf("node %d has not finished joining or leaving", m.number)
 		case n.Addr != m.at(clientPort) || (n.PeerAddr != m.at(peerPort) && !m.running.standalone):
-			return fmt.Sprintf("node %d is at %s, not at %s", m.number, m.address, n.PeerAddr)
+			return fmt.Sprintf("node %d is at %s, but the cluster lists it at %s", m.number, m.address, n.PeerAddr)
 		case n.Replicas != n.Target:
 			return fmt.Sprintf("node %d has %d replicas instead of %d", m.number, n.Replicas, n.Target)
 		}

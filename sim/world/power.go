@@ -129,7 +129,7 @@ func (w *World) syncAllLogs() time.Time {
 	defer cancel()
 	request := wire.AdminRequest{Op: wire.AdminConfirm, Slots: math.MaxUint64, Sync: true}
 	for _, m := range w.present() {
-		w.eventually(ctx, "a sync of the log", func() error {
+		w.eventually(ctx, "syncing the log", func() error {
 			_, err := w.clients[0].client.Admin(ctx, request.Append(nil), client.WithNode(m.at(clientPort)))
 			return err
 		})
@@ -193,7 +193,8 @@ func (s *sequences) check(safeUntil time.Time) {
 			if times := s.acknowledged[key]; kept < len(times) {
 				s.w.countEvent("newest writes lost in a blackout")
 				if !times[kept].After(safeUntil) {
-					s.w.fail("%s has lost write %d of %d, which had to survive the power cut", key, kept+1, len(times))
+					s.w.fail("%s lost write %d of %d, which should have survived the power failure",
+						key, kept+1, len(times))
 				}
 			}
 			return nil

@@ -37,7 +37,7 @@ func (w *World) writeEverywhere(ctx context.Context, db *client.Client, value []
 				break
 			}
 			if !sleepAbout(ctx, w.operator.rng, 50) {
-				return fmt.Errorf("partition %d takes no writes: %w", p.Number, err)
+				return fmt.Errorf("partition %d does not accept writes: %w", p.Number, err)
 			}
 		}
 	}

@@ -114,7 +114,7 @@ func (v *replicaChecker) Applies(
 // operation, so an unknown outcome is correct.
 func (v *replicaChecker) checkUnknownOutcome(g *statemachine.Group, index uint64) {
 	if v.splitAt.IsZero() {
-		v.w.fail("group %d has not stored the reply that a retry at index %d needs", g.ID(), index)
+		v.w.fail("group %d did not store the reply for the retry at index %d", g.ID(), index)
 	}
 }
 
@@ -129,7 +129,7 @@ func (v *replicaChecker) note(g *statemachine.Group, index, term, hash uint64) *
 		v.entries[place] = e
 	}
 	if e.entry != hash || e.term != term {
-		v.w.fail("two replicas of group %d have applied different entries at index %d, in terms %d and %d",
+		v.w.fail("two replicas of group %d applied different entries at index %d, in terms %d and %d",
 			g.ID(), index, e.term, term)
 	}
 	return e
@@ -150,7 +150,7 @@ func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *
 	}
 	o.entry.results = cmp.Or(o.entry.results, o.hash.Sum64())
 	if o.entry.results != o.hash.Sum64() {
-		v.w.fail("the entry at index %d of group %d has different results on two replicas", index, g.ID())
+		v.w.fail("the entry at index %d of group %d produced different results on two replicas", index, g.ID())
 	}
 }
 

@@ -53,7 +53,7 @@ func (d drill) revocation() error {
 		thief := d.clientOf(sick, fmt.Sprint("thief ", i))
 		defer thief.redis.close()
 		if !change.keepsConnections && !d.trySteal(thief) {
-			return errors.New("a command fails before its right is withdrawn")
+			return errors.New("a command failed before its permission was revoked")
 		}
 		thieves[i] = thief
 	}
@@ -75,7 +75,7 @@ func (d drill) revocation() error {
 		attempts.Go(func() {
 			for sleepAbout(ctx, thief.rng, 200) {
 				if d.trySteal(thief) {
-					d.fail("node %d serves a user more than five seconds after %q", sick.number, change.command)
+					d.fail("node %d served the user more than five seconds after %q", sick.number, change.command)
 				}
 			}
 		})
@@ -84,7 +84,7 @@ func (d drill) revocation() error {
 	heal()
 	attempts.Wait()
 	if reply := admin.do(d.ctx, "exists", "stolen{a}", "stolen{b}"); reply.Outcome == history.OK && reply.Got != "0" {
-		return fmt.Errorf("a write through node %d has taken effect after %q", sick.number, change.command)
+		return fmt.Errorf("a write through node %d took effect after %q", sick.number, change.command)
 	}
 	return d.insist(admin, "acl deluser thief")
 }

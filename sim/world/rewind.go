@@ -30,7 +30,7 @@ func (w *World) rewind() {
 	defer cancel()
 	feed, err := u.client.Feed(ctx)
 	if err != nil {
-		w.fail("a feed cannot begin: %v", err)
+		w.fail("cannot start a feed: %v", err)
 		return
 	}
 	before := feed.Position()
@@ -40,7 +40,7 @@ func (w *World) rewind() {
 	}
 	lost, err := u.readCounts(ctx, before, u.count(ctx, 1+u.rng.IntN(4)))
 	if err != nil {
-		w.fail("a feed before the rewind: %v", err)
+		w.fail("reading a feed before the rewind: %v", err)
 		return
 	}
 	archived := w.workloads.archives != nil && w.workloads.archives.awaitUploads()
@@ -58,10 +58,10 @@ func (w *World) rewind() {
 	}
 	last := u.count(ctx, 1+u.rng.IntN(8))
 	if _, err := u.readCounts(ctx, before, last); err != nil {
-		w.fail("a feed from before the copies of the disks: %v", err)
+		w.fail("resuming a feed from before the disks were copied: %v", err)
 	}
 	if _, err := u.readCounts(ctx, lost, -1); !errors.Is(err, client.ErrOtherTimeline) {
-		w.fail("a feed that has seen lost writes gets: %v", err)
+		w.fail("resuming a feed that has seen lost writes returned %v, want ErrOtherTimeline", err)
 	}
 	if archived {
 		w.workloads.archives.checkRewind(last)
@@ -95,7 +95,7 @@ func (u *user) readCounts(ctx context.Context, position string, last int64) (str
 		if c := t.Commands[0]; len(c.Keys) == 1 && c.Keys[0] == rewoundKey {
 			seen++
 			if value := string(c.Args[2]); value != strconv.FormatInt(seen, 10) {
-				return "", fmt.Errorf("the value %s in the place of %d", value, seen)
+				return "", fmt.Errorf("got the value %s, want %d", value, seen)
 			}
 		}
 		if seen == last {

@@ -34,7 +34,7 @@ func (w *World) runRouter(ctx context.Context, host string) {
 		goroutines.Go(func() {
 			o := app.RouterOptions{Settings: settings, Network: network, Logger: w.log.With(slog.Int("router", 1))}
 			if _, err := app.StartRouter(o); err != nil {
-				w.fail("the router does not start: %v", err)
+				w.fail("the router failed to start: %v", err)
 			}
 		})
 		if w.has(kindKill) && sleepAbout(ctx, rng, 2000) {

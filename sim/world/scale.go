@@ -51,7 +51,7 @@ func (w *World) scale() {
 	var working sync.WaitGroup
 	w.startWorkloads(load)
 	working.Go(func() { w.work(load) })
-	if w.timed("a tenth more nodes join", w.joinTenth) && w.loseZone() && w.timed("a fifth leaves", w.removeFifth) {
+	if w.timed("joins", w.joinTenth) && w.loseZone() && w.timed("removals", w.removeFifth) {
 		stop()
 		working.Wait()
 		w.end()
@@ -145,10 +145,10 @@ func (w *World) loseZone() bool {
 	w.countFault("zone lost")
 	began := time.Now()
 	countsDown := func(m *machine) bool { return m.countsDown() == len(lost) }
-	failover := func() bool { return w.within(began, zoneFailover, "know the new leaders", left, knowsLeaders) }
-	return w.timed("a zone fails, until all nodes know the new leaders", failover) &&
-		w.within(began, zoneDetection, "know which nodes are down", left, countsDown) && w.serves() &&
-		w.timed("the zone comes back", w.startAll)
+	failover := func() bool { return w.within(began, zoneFailover, "learn the new leaders", left, knowsLeaders) }
+	return w.timed("zone outage, until all nodes know the new leaders", failover) &&
+		w.within(began, zoneDetection, "learn which nodes are down", left, countsDown) && w.serves() &&
+		w.timed("zone recovery", w.startAll)
 }
 
 // within waits until ok returns true for each machine in all. It fails the run if that does not
@@ -157,7 +157,7 @@ func (w *World) within(began time.Time, limit time.Duration, what string, all []
 	for _, m := range all {
 		for !ok(m) {
 			if time.Since(began) > limit {
-				w.fail("node %d does not %s within %v", m.number, what, limit)
+				w.fail("node %d did not %s within %v", m.number, what, limit)
 				return false
 			}
 			time.Sleep(20 * time.Millisecond)
@@ -196,11 +196,11 @@ func (w *World) removeFifth() bool {
 	for _, m := range w.machines[stay:] {
 		m.leaving = true
 		r := wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}
-		if !w.eventually(ctx, "the removal of a node", func() error { return w.operator.ask(r) }) {
+		if !w.eventually(ctx, "removing a node", func() error { return w.operator.ask(r) }) {
 			return false
 		}
 	}
 	return w.awaitConvergence() &&
-		w.within(time.Now(), zoneFailover, "know all leaders", w.machines[:stay], knowsLeaders) &&
+		w.within(time.Now(), zoneFailover, "learn all leaders", w.machines[:stay], knowsLeaders) &&
 		w.serves()
 }

@@ -150,7 +150,7 @@ func (sc *Scenario) checkAccounts(nodes int) error {
 		return nil
 	}
 	if len(sc.Accounts) != 2 || nodes < sc.Partitions() {
-		return errors.New("a scenario with accounts needs two of them, and three nodes")
+		return errors.New("a scenario with accounts needs exactly two accounts and at least three nodes")
 	}
 	for i, account := range sc.Accounts {
 		if int(ring.Slot([]byte(account.Key)))*sc.Partitions()/ring.Slots != i+1 {
@@ -163,7 +163,7 @@ func (sc *Scenario) checkAccounts(nodes int) error {
 // Check returns an error if the scenario is not valid for a cluster with the given number of nodes.
 func (sc *Scenario) Check(nodes int) error {
 	if !slices.Contains([]string{"", "always", "everysec", "never"}, sc.Fsync) {
-		return fmt.Errorf("%q is no policy for fsync: always, everysec or never", sc.Fsync)
+		return fmt.Errorf("unknown fsync policy %q; use always, everysec or never", sc.Fsync)
 	}
 	machines := nodes + sc.Spares
 	for _, st := range slices.Concat(sc.Clients...) {
@@ -185,13 +185,13 @@ func isNode(name string, machines int) bool { return placeOf(name) >= 1 && place
 func (st *Step) check(machines int, accounts []Account) error {
 	switch {
 	case !slices.Contains(Operations(), st.Do):
-		return fmt.Errorf("%q is no operation: %v", st.Do, Operations())
+		return fmt.Errorf("unknown operation %q; choose one of %v", st.Do, Operations())
 	case st.usesAccounts() && len(accounts) == 0:
 		return fmt.Errorf("the operation %q needs accounts", st.Do)
 	case st.Node != "" && !isNode(st.Node, machines):
 		return fmt.Errorf("there is no node %q", st.Node)
 	case min(st.AtMs, st.EachMs, st.AgeMs) < 0:
-		return fmt.Errorf("the operation %q of %q has a negative time", st.Do, st.Key)
+		return fmt.Errorf("the operation %q on %q has a negative time", st.Do, st.Key)
 	}
 	return nil
 }
@@ -200,11 +200,11 @@ func (f *ScheduledFault) check(machines int) error {
 	hasPeer := f.What == "link" || f.What == "split" || f.Peer != ""
 	switch {
 	case !slices.Contains(FaultKinds(), f.What):
-		return fmt.Errorf("%q is no fault: %v", f.What, FaultKinds())
+		return fmt.Errorf("unknown fault %q; choose one of %v", f.What, FaultKinds())
 	case f.AtMs < 0 || f.ForMs < 0:
-		return fmt.Errorf("the fault %q begins before 0 ms, or ends before it begins", f.What)
+		return fmt.Errorf("the fault %q has a negative start time or duration", f.What)
 	case f.Finish && (f.What != "link" || f.ForMs != 0):
-		return errors.New("only the fault link, without an end, can wait for a FINISH")
+		return errors.New("only a link fault without a duration can wait for a FINISH")
 	case f.Node != "all" && !isNode(f.Node, machines):
 		return fmt.Errorf("the fault %q at %d ms: there is no node %q, only 1 to %d", f.What, f.AtMs, f.Node, machines)
 	case hasPeer && !isNode(f.Peer, machines):

@@ -21,7 +21,7 @@ func (s *stage) spreadLeaders() error {
 		var err error
 		for !s.leads(p+1, p) {
 			if s.until(-300) <= 0 {
-				return fmt.Errorf("node %d does not lead partition %d (%v)", p+1, p, err)
+				return fmt.Errorf("node %d did not become the leader of partition %d (%v)", p+1, p, err)
 			}
 			time.Sleep(100 * time.Millisecond)
 			err = s.w.operator.ask(wire.AdminRequest{Op: wire.AdminTransfer, Node: s.w.machines[p].id, Partition: &p})

@@ -44,7 +44,7 @@ func (w *World) play() {
 	s := &stage{Scenario: w.cfg.Scenario, w: w, cuts: map[[2]string]int{}, swap: make(chan struct{}, 1)}
 	w.stage = s
 	if err := s.prepare(); err != nil {
-		w.fail("the scenario cannot begin: %v", err)
+		w.fail("cannot set up the scenario: %v", err)
 		return
 	}
 	w.phase("scenario")
@@ -92,7 +92,8 @@ func (s *stage) prepare() error {
 	}
 	time.Sleep(s.until(0))
 	if first := w.observer.nodes[0].replicas; w.cfg.Nodes > 1 && (len(s.voters) != w.cfg.Nodes || !first[1].Leads) {
-		return fmt.Errorf("after %v node 1 does not lead all others: the voters are %v", s.opening(), s.voters)
+		return fmt.Errorf("after %v, node 1 is not the leader of all other nodes; the voters are %v",
+			s.opening(), s.voters)
 	}
 	return nil
 }
@@ -188,7 +189,7 @@ func (s *stage) fatal(m *machine, err error) {
 	if !slices.ContainsFunc(s.Faults, func(f ScheduledFault) bool {
 		return f.What == "flip" && slices.Contains(s.machines(f.Node), m)
 	}) {
-		s.w.fail("node %d ends: %v", m.number, err)
+		s.w.fail("node %d exited unexpectedly: %v", m.number, err)
 	}
 	s.w.observer.add(m.number, Fatal{err.Error(), !m.running.ready})
 	m.kill()

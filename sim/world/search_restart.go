@@ -45,7 +45,7 @@ func (d drill) searchRestart() error {
 		m.restart()
 		for !m.passesReadiness() {
 			if !sleepAbout(ctx, d.faultRand, 50) {
-				return fmt.Errorf("node %d does not become ready", m.number)
+				return fmt.Errorf("node %d did not become ready in time", m.number)
 			}
 		}
 	}
@@ -82,7 +82,7 @@ func (d drill) checkSearches(ctx context.Context, m *machine) {
 		cancel()
 		u.redis.close()
 		if process.ready && r.Got != "[2 drilled:1 drilled:2]" {
-			d.fail("during restarts and moves, node %d answers a search with %s%s", m.number, r.Got, r.Error)
+			d.fail("during restarts and moves, a search on node %d returned %s%s", m.number, r.Got, r.Error)
 			return
 		}
 	}

@@ -28,7 +28,7 @@ func (w *World) setBackOneNode() {
 	w.restartAll(func() { m.disk.mem = old })
 	ctx, cancel := w.liveness()
 	defer cancel()
-	w.eventually(ctx, "the status names the node that was set back", func() error {
+	w.eventually(ctx, "waiting for the status to report the rolled-back node", func() error {
 		st, err := w.operator.status()
 		if err != nil {
 			return err

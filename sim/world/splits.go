@@ -110,7 +110,7 @@ func (w *World) callWithoutPause(ctx context.Context, m *machine, key string, un
 			_, err = db.Get(ctx, key)
 		}
 		if took := time.Since(began); err != nil || took > longestSplitPause {
-			return errors.Join(fmt.Errorf("a request at %s has taken %v", m.address, took), err)
+			return errors.Join(fmt.Errorf("a request to %s took %v", m.address, took), err)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}

@@ -31,7 +31,7 @@ func (o *operator) replaceReplica(m *machine) {
 func (w *World) checkComparison(message, line string) {
 	switch message {
 	case verifier.LogDiffer:
-		w.fail("the consistency check has found a difference: %s", line)
+		w.fail("the consistency check found a difference: %s", line)
 	case verifier.LogEqual:
 		w.countEvent("replicas compared")
 	}

@@ -51,12 +51,12 @@ func (w *World) serves() bool {
 			continue
 		}
 		if err := c.open(ctx); err != nil {
-			w.fail("client %d cannot connect within %d ms: %v", c.number, w.cfg.LivenessMs, err)
+			w.fail("client %d could not connect within %d ms: %v", c.number, w.cfg.LivenessMs, err)
 			return false
 		}
 	}
 	if err := w.writeEverywhere(ctx, w.clients[0].client, []byte("yes")); err != nil {
-		w.fail("within %d ms: %v", w.cfg.LivenessMs, err)
+		w.fail("the cluster did not recover within %d ms: %v", w.cfg.LivenessMs, err)
 		return false
 	}
 	return true
@@ -82,6 +82,6 @@ func (w *World) readAll() {
 	ctx, cancel := w.liveness()
 	defer cancel()
 	if unread := history.ReadAll(ctx, w.rec, w.clients[0].store); unread > 0 {
-		w.fail("%d keys cannot be read", unread)
+		w.fail("%d keys could not be read", unread)
 	}
 }

@@ -134,7 +134,7 @@ func (w *World) eventually(ctx context.Context, what string, try func() error) b
 			return true
 		}
 		if ctx.Err() != nil {
-			w.fail("%s, after the faults have ended: %v", what, err)
+			w.fail("%s still fails after the faults have ended: %v", what, err)
 			return false
 		}
 		time.Sleep(50 * time.Millisecond)

@@ -66,7 +66,7 @@ func (l *archives) run(ctx context.Context) {
 			l.lose()
 		case 1:
 			l.refused = pick(l.rng, l.w.present())
-			l.w.countEvent("archive: refused nodes")
+			l.w.countEvent("archive: nodes denied access")
 		case 2:
 			l.refused = nil
 		}
@@ -108,7 +108,7 @@ func (l *archives) usableUntil() (time.Duration, error) {
 		return 0, err
 	}
 	if a := s.Archive; a == nil || !a.Complete || a.Problem+a.Error != "" {
-		return 0, fmt.Errorf("its status is %+v", a)
+		return 0, fmt.Errorf("the archive status is %+v", a)
 	}
 	return asked - time.Duration(s.Archive.LagMs)*time.Millisecond, nil
 }
@@ -154,7 +154,8 @@ func (l *archives) sample() {
 	}
 	mustSucceed := verified || trusted
 	if (err != nil && mustSucceed) || errors.Is(err, archive.ErrFork) {
-		l.w.fail("the archive cannot be restored (verified: %t, usable by its status: %t): %v", verified, trusted, err)
+		l.w.fail("cannot restore the archive (verified: %t, usable according to the status: %t): %v",
+			verified, trusted, err)
 	}
 	if trusted {
 		c.complete = max(c.complete, until)
@@ -171,10 +172,10 @@ func (l *archives) awaitUploads() bool {
 	since := l.w.rec.Now() + time.Second // a slow clock makes the reported lag too small
 	ctx, cancel := timeLimit(3 * noticeLoss)
 	defer cancel()
-	return l.w.eventually(ctx, "the archive", func() error {
+	return l.w.eventually(ctx, "uploading the archive", func() error {
 		until, err := l.usableUntil()
 		if err == nil && until < since {
-			err = errors.New("it lags")
+			err = errors.New("the archive is lagging")
 		}
 		return err
 	})
@@ -182,7 +183,7 @@ func (l *archives) awaitUploads() bool {
 
 func (l *archives) check(ctx context.Context) {
 	w := l.w
-	w.eventually(ctx, "the setting archive", l.switchOn)
+	w.eventually(ctx, "enabling the archive", l.switchOn)
 	if l.awaitUploads() {
 		l.lose()
 		time.Sleep(noticeLoss + time.Millisecond)
@@ -192,7 +193,7 @@ func (l *archives) check(ctx context.Context) {
 	}
 	for _, c := range l.claims {
 		if err := w.workloads.serial.txns.CheckPrefix(c.state, c.complete-w.clockError(), c.at); err != nil {
-			w.fail("the archive at %v, which should be complete up to %v: %v", c.at, c.complete, err)
+			w.fail("the archive as restored at %v should be complete up to %v: %v", c.at, c.complete, err)
 		}
 	}
 }
@@ -204,24 +205,24 @@ func (l *archives) checkRewind(want int64) {
 	ctx, cancel := timeLimit(2 * noticeLoss)
 	defer cancel()
 	var timeline string
-	forked := w.eventually(ctx, "the report of a fork", func() error {
+	forked := w.eventually(ctx, "detecting the archive's fork", func() error {
 		s, err := w.operator.status()
 		if err != nil {
 			return err
 		}
 		if _, _, err := l.restore(); !errors.Is(err, archive.ErrFork) {
-			return fmt.Errorf("a restore gets %v", err)
+			return fmt.Errorf("a restore returned %v, want ErrFork", err)
 		}
 		_, named, _ := strings.Cut(s.Archive.Problem, "this cluster is on timeline ")
 		_, err = fmt.Sscanf(named, "%8s", &timeline)
 		return err
 	})
 	if !forked || archive.Choose(ctx, l.folder(), timeline) != nil || !l.awaitUploads() {
-		w.fail("the fork of the archive does not end")
+		w.fail("the archive's fork could not be resolved")
 		return
 	}
 	if c, _, err := l.restore(); err != nil || fmt.Sprint(c.state[rewoundKey]) != array(fmt.Sprint(want)) {
-		w.fail("the chosen timeline of the archive has %v instead of %d: %v", c.state[rewoundKey], want, err)
+		w.fail("the selected archive timeline has the value %v, want %d (error: %v)", c.state[rewoundKey], want, err)
 	}
 	w.countEvent("archive: forks")
 }

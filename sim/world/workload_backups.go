@@ -80,7 +80,7 @@ func (l *backups) take(ctx context.Context, cutAt int) error {
 		l.newest = l.dir
 		l.dir = ""
 	case failed == nil, !errors.Is(err, backup.ErrIncomplete) && !errors.Is(err, backup.ErrNoBackup):
-		l.w.fail("%s has ended with the error %v, and cannot be opened: %v", l.dir, failed, err)
+		l.w.fail("%s finished with the error %v and cannot be opened: %v", l.dir, failed, err)
 	default:
 		l.w.countEvent("backups: interrupted")
 	}
@@ -89,7 +89,7 @@ func (l *backups) take(ctx context.Context, cutAt int) error {
 
 func (l *backups) checkComplete(b *backup.Backup) {
 	if problems, err := b.Verify(context.Background(), nil); err != nil || len(problems) > 0 {
-		l.w.fail("%s is marked as complete: %v", l.dir, errors.Join(append(problems, err)...))
+		l.w.fail("%s is marked as complete, but fails verification: %v", l.dir, errors.Join(append(problems, err)...))
 		return
 	}
 	got, indexes := l.read(b)
@@ -105,11 +105,11 @@ func (l *backups) checkComplete(b *backup.Backup) {
 		one := got[p.keys[0]]
 		other := got[p.keys[1]]
 		if !bytes.Equal(one.Value, other.Value) {
-			l.w.fail("%s has half of a batch: %v are %s and %s", l.dir, p.keys, one.Value, other.Value)
+			l.w.fail("%s contains half of a write batch: %v are %s and %s", l.dir, p.keys, one.Value, other.Value)
 		}
 		for _, r := range p.acked {
 			if index := indexes[one.Key]; r.Version <= index && r.Int > counted(one.Value) {
-				l.w.fail("%s has %s for %s at index %d; it was %d at index %d",
+				l.w.fail("%s contains %s for %s at index %d, but the value was already %d at index %d",
 					l.dir, one.Value, one.Key, index, r.Int, r.Version)
 			}
 		}
@@ -131,7 +131,7 @@ func (l *backups) read(b *backup.Backup) (entries map[string]client.Entry, index
 			return strings.HasSuffix(e.File, f.Name)
 		})]
 		if _, twice := entries[key]; twice || e.Version > file.Index {
-			l.w.fail("%s of a backup, at index %d, has version %d of %s; another file has the key too: %v",
+			l.w.fail("backup file %s, taken at index %d, contains version %d of %s (key also in another file: %v)",
 				file.Name, file.Index, e.Version, key, twice)
 		}
 		entry := client.Entry{Key: key, Value: bytes.Clone(e.Value), Typed: e.Typed}

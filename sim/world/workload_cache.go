@@ -87,12 +87,13 @@ func (l *cache) check(ctx context.Context) {
 	switch {
 	case !ok:
 	case left*cacheValue > capacity+capacity/16:
-		l.w.fail("the cache has %d bytes of values, and a restart has room for %d", left*cacheValue, capacity)
+		l.w.fail("the cache holds %d bytes of values, but only %d would fit after a restart",
+			left*cacheValue, capacity)
 	case newestKeys-newest > mayLose:
-		l.w.fail("%d of the %d newest keys were evicted, and %d older ones are left",
+		l.w.fail("%d of the %d newest keys were evicted, although %d older keys remain",
 			newestKeys-newest, newestKeys, left-newest)
 	case fullest < cacheLimit/10*9:
-		l.w.fail("eviction has left %d bytes on the fullest node, and the limit is %d", fullest, cacheLimit)
+		l.w.fail("eviction left only %d bytes on the fullest node, although the limit is %d", fullest, cacheLimit)
 	}
 }
 
@@ -125,7 +126,7 @@ func (l *cache) count(ctx context.Context, from, to int) (n int, ok bool) {
 		}
 		some, err := strconv.Atoi(got)
 		if err != nil {
-			l.w.fail("EXISTS of the cache's keys has returned %s", got)
+			l.w.fail("EXISTS on the cache's keys returned %s, want an integer", got)
 		}
 		n += some
 	}

@@ -69,14 +69,16 @@ func (l *expiry) look(ctx context.Context, e *expiring, write bool) (err error) 
 	case err == nil:
 		l.w.countEvent("expiry: found")
 		if late := began.Sub(e.at); e.gone || late > l.w.skew.behind+rounding {
-			l.w.fail("%s is there %v after its expiry; clocks were at most %v behind; a write has missed it before: %v",
+			l.w.fail("%s still exists %v after its expiry (clocks were at most %v behind; already expired "+
+				"for a write: %v)",
 				e.key, late, l.w.skew.behind, e.gone)
 		}
 	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrConditionFailed):
 		l.w.countEvent("expiry: gone")
 		e.gone = e.gone || write
 		if early := time.Until(e.at); early > l.w.skew.ahead+rounding {
-			l.w.fail("%s is missing %v before its expiry; clocks were at most %v ahead", e.key, early, l.w.skew.ahead)
+			l.w.fail("%s is missing %v before its expiry (clocks were at most %v ahead)",
+				e.key, early, l.w.skew.ahead)
 		}
 	default:
 		return err

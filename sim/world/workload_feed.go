@@ -58,7 +58,8 @@ func (l *feed) compareKeys() error {
 		values = append(values, l.replay.find(key))
 	}
 	if len(slices.Compact(slices.Clone(values))) > 1 {
-		return fmt.Errorf("at %v, it has half of a transaction: %q are %q", l.replay.merger.Position(), l.keys, values)
+		return fmt.Errorf("at %v, the change log contains half of a transaction: %q are %q",
+			l.replay.merger.Position(), l.keys, values)
 	}
 	return nil
 }
@@ -79,7 +80,8 @@ func (l *feed) readCommands(ctx context.Context) error {
 			writes := l.countWrites(t.Commands)
 			for _, value := range slices.Sorted(maps.Keys(writes)) {
 				if writes[value] != len(l.keys) || seen[value] {
-					return fmt.Errorf("it has %d of the writes of %s; a repetition: %v", writes[value], value, seen[value])
+					return fmt.Errorf("a transaction in the feed contains %d of the writes of %s (duplicate: %v)",
+						writes[value], value, seen[value])
 				}
 				seen[value] = true
 			}

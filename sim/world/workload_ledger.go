@@ -83,7 +83,7 @@ func (l *ledger) increment(ctx context.Context, _ *user) {
 	r, err := l.client.Batch(ctx, &b)
 	if err == nil {
 		if err = r[0].Err(); r[0].Status != r[1].Status || r[0].Int != r[1].Int {
-			l.w.fail("a batch has incremented %v with the results %+v", p.keys, r)
+			l.w.fail("a write batch incremented %v with different results: %+v", p.keys, r)
 		}
 	}
 	outcome := replyOf("", err).Outcome
@@ -107,7 +107,7 @@ func (p *pair) least() int64 {
 
 func (l *ledger) checkCounter(reader string, p *pair, got, least int64) {
 	if got < least || got > p.sent {
-		l.w.fail("%s shows %d for %v; it must be from %d to %d", reader, got, p.keys, least, p.sent)
+		l.w.fail("%s returned %d for %v, want between %d and %d", reader, got, p.keys, least, p.sent)
 	}
 }
 
@@ -124,7 +124,7 @@ func (l *ledger) readPair(ctx context.Context, p *pair) (int64, error) {
 		}
 	}
 	if !bytes.Equal(r[0].Value, r[1].Value) {
-		l.w.fail("a read shows half of a batch: %v are %s and %s", p.keys, r[0].Value, r[1].Value)
+		l.w.fail("a read saw half of a write batch: %v are %s and %s", p.keys, r[0].Value, r[1].Value)
 	}
 	l.checkCounter("a read", p, counted(r[0].Value), least)
 	return counted(r[0].Value), nil
@@ -182,12 +182,13 @@ func (l *ledger) checkCopy(reader string, since mark, got map[string]client.Entr
 	for i, it := range l.items {
 		switch e, found := got[itemKey(i)]; {
 		case !found && it.mustExist(since.time):
-			l.w.fail("%s that began at %v lacks %s, which was created at %v",
+			l.w.fail("%s that started at %v is missing %s, which was created at %v",
 				reader, since.time, itemKey(i), it.created)
 		case found && it.mustBeGone(since.time):
-			l.w.fail("%s that began at %v has %s, which was deleted at %v", reader, since.time, e.Key, it.deleted)
+			l.w.fail("%s that started at %v contains %s, which was deleted at %v",
+				reader, since.time, e.Key, it.deleted)
 		case found && string(e.Value) != e.Key:
-			l.w.fail("%s has the value %q for %s", reader, e.Value, e.Key)
+			l.w.fail("%s contains the wrong value %q for %s", reader, e.Value, e.Key)
 		}
 	}
 }
@@ -206,7 +207,7 @@ func (v *replicaChecker) checkHidden(t *store.Table, index uint64, entry []byte)
 			defer s.Unlock()
 			var e store.Entry
 			if s.Find(h, key, &e) && e.Version == index {
-				v.w.fail("a reader could see %s before all writes of the batch at index %d are done", key, index)
+				v.w.fail("a reader could see %s before all writes in the entry at index %d were applied", key, index)
 			}
 		}
 	})

@@ -34,7 +34,7 @@ const usersFile = "users.acl"
 func (w *World) settingsFiles() vfs.FS {
 	files := vfs.NewMem()
 	if err := vfs.ReplaceFile(files, usersFile, "user app on >0 +ping\n"); err != nil {
-		w.fail("the users file: %v", err)
+		w.fail("writing the users file: %v", err)
 	}
 	return files
 }
@@ -98,14 +98,15 @@ func (l *logins) try(m *machine, applied []int) (judged bool) {
 		wrong := strings.Contains(reply.Got+reply.Error, "WRONGPASS")
 		switch {
 		case reply.Got == "OK" && password != last:
-			m.w.fail("node %d accepts the password %d, although it has started after change %d", m.number, password, last)
+			m.w.fail("node %d accepted the old password %d, although it started after change %d",
+				m.number, password, last)
 		case wrong && password == l.begun && !deletesUser(password) && !l.unknown:
-			m.w.fail("node %d refuses the current password %d", m.number, password)
+			m.w.fail("node %d rejected the current password %d", m.number, password)
 		case !wrong && reply.Got != "OK":
 			return false
 		}
 	}
-	m.w.countEvent("logins: tried at a start")
+	m.w.countEvent("logins: tried at startup")
 	return true
 }
 

@@ -102,7 +102,7 @@ func putConcurrently(ctx context.Context, u *user) {
 	}
 	all.Wait()
 	if versions[0] != 0 && versions[0] == versions[1] {
-		u.w.fail("two writes to one key have both got the version %d", versions[0])
+		u.w.fail("two writes to the same key both received version %d", versions[0])
 	}
 }
 
@@ -125,10 +125,10 @@ func (l *pipelines) measure(ctx context.Context, u *user) {
 		reply := c.receive(deadline)
 		switch {
 		case strings.HasPrefix(reply.Error, "!MOVED"):
-			l.w.fail("a client port has redirected a read: %s", reply.Error)
+			l.w.fail("a client port redirected a read: %s", reply.Error)
 		case reply.Outcome != history.OK:
 		case integer(reply.Got) < least:
-			l.w.fail("%s has the length %s, after %d", list.key, reply.Got, least)
+			l.w.fail("the length of %s is %s, want at least %d", list.key, reply.Got, least)
 		default:
 			least = integer(reply.Got)
 		}
@@ -210,7 +210,7 @@ func (l *pipelines) receiveReplies(c *redisConn, list *pushedList, deadline time
 		p.reply.Got = strings.Trim(p.reply.Got, "[OK ]") // EXEC returns [7] or [OK 7]
 		// NOSCRIPT is a definite outcome, so redisReply returns it in Got.
 		if strings.HasPrefix(p.reply.Got, "!NOSCRIPT") {
-			l.w.fail("%s: the proxy has not sent the source of a script", list.key)
+			l.w.fail("%s: the proxy did not send the script's source", list.key)
 		}
 		if p.reply.Outcome == history.OK {
 			pushed = integer(p.reply.Got)
@@ -223,7 +223,8 @@ func (l *pipelines) receiveReplies(c *redisConn, list *pushedList, deadline time
 		p.marked = c.receive(deadline).Outcome == history.OK
 		seen := c.receive(deadline)
 		if length := integer(seen.Got); seen.Outcome == history.OK && (length < pushed || length > i+1) {
-			l.w.fail("%s has the length %d behind the push of %d, after %d", list.key, length, i, pushed)
+			l.w.fail("%s has length %d after the push of %d, which contradicts the acknowledged length %d "+
+				"or includes a later push", list.key, length, i, pushed)
 		}
 	}
 }
@@ -232,7 +233,7 @@ func (l *pipelines) receiveReplies(c *redisConn, list *pushedList, deadline time
 // phase ends. This is needed because all other faults are shorter than the proxy's timeout.
 func (l *pipelines) isolate(m *machine) {
 	w := l.w
-	w.countFault("proxy cut off")
+	w.countFault("proxy isolated")
 	for _, other := range w.others(m) {
 		from := m.address
 		to := other.address
@@ -258,7 +259,7 @@ func (l *pipelines) check(ctx context.Context) {
 				return strings.Contains(entry, p.marker)
 			})
 			if version == 0 || (version < newest && !passedBatch) {
-				l.w.fail("%s has the version %d, but an earlier write has %d", p.marker, version, newest)
+				l.w.fail("%s has version %d, but an earlier write has version %d", p.marker, version, newest)
 			}
 			newest = version
 		}
@@ -288,11 +289,11 @@ func (list *pushedList) problem(elements []string) string {
 		place := places[n]
 		switch {
 		case p.reply.Outcome == history.OK && p.reply.Got != fmt.Sprint(place):
-			return fmt.Sprintf("the push of %d has returned %s", n, p.reply.Got)
+			return fmt.Sprintf("the push of %d returned %s, which is not its position", n, p.reply.Got)
 		case p.reply.Outcome == history.Failed && place != 0:
-			return fmt.Sprintf("the push of %d has failed with %s", n, p.reply.Error)
+			return fmt.Sprintf("the push of %d took effect although it failed with %s", n, p.reply.Error)
 		case place != 0 && place < acknowledged:
-			return fmt.Sprintf("%d has overtaken an earlier push", n)
+			return fmt.Sprintf("%d overtook an earlier push", n)
 		case p.reply.Outcome == history.OK:
 			acknowledged = place
 		}
@@ -304,7 +305,7 @@ func (list *pushedList) problem(elements []string) string {
 		before := places[n-1]
 		why := list.pushes[n-1].reply.Error
 		if before > place || (before == 0 && strings.Contains(why, "may or may not have taken effect")) {
-			return fmt.Sprintf("%d was pushed without %d before it, which has got %q", n, n-1, why)
+			return fmt.Sprintf("%d was pushed without its predecessor %d, which returned %q", n, n-1, why)
 		}
 	}
 	return ""

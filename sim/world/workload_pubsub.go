@@ -98,7 +98,7 @@ func (l *messages) run(ctx context.Context) {
 	untilChecked, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	if version := w.placed.PeerProtocol; len(w.machines) > 1 && version < int(clusterversion.V4) {
-		w.fail("pubsub: the cluster has converged at version %d, which has no delivery guarantee", version)
+		w.fail("pubsub: the cluster converged at version %d, which does not guarantee delivery", version)
 	}
 	go w.runRouter(untilChecked, pubsubRouterHost)
 	go l.startSubscribers(untilChecked)
@@ -274,7 +274,7 @@ func (l *messages) record(s *subscription, push string) {
 	number, announced, _ := strings.Cut(payload, ":")
 	n, err := strconv.Atoi(number)
 	if err != nil || n >= len(l.sent) || l.sent[n].sharded != s.sharded {
-		l.w.fail("pubsub: %s received %s, which was not published in its channel", s.name, push)
+		l.w.fail("pubsub: %s received %s, which was not published on its channel", s.name, push)
 		return
 	}
 	position, _ := strconv.Atoi(announced)
@@ -287,7 +287,7 @@ func (l *messages) record(s *subscription, push string) {
 func (l *messages) check(ctx context.Context) {
 	w := l.w
 	for _, server := range append(w.present(), l.router) {
-		w.eventually(ctx, "subscribing at "+server.address, func() error {
+		w.eventually(ctx, "subscribing on "+server.address, func() error {
 			if !slices.ContainsFunc(l.subscriptions, func(s *subscription) bool { return s.open && s.server == server }) {
 				return errors.New("no subscription is confirmed")
 			}
@@ -301,7 +301,7 @@ func (l *messages) check(ctx context.Context) {
 			next := len(l.sent)
 			l.publish(request, u)
 			if next == len(l.sent) || l.sent[next].ackedAt == 0 {
-				return fmt.Errorf("publisher %d gets no successful reply", slices.Index(l.publishers, u))
+				return fmt.Errorf("publisher %d did not receive a successful reply", slices.Index(l.publishers, u))
 			}
 			return nil
 		})

@@ -58,7 +58,7 @@ func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 	defer cancel()
 	reply := u.redis.do(ctx, "blpop", key, fmt.Sprint(wait.Seconds()))
 	if reply.Got == "nil" {
-		return history.Reply{Outcome: history.Failed, Error: "no element has come"}
+		return history.Reply{Outcome: history.Failed, Error: "no element arrived"}
 	}
 	return reply
 }
@@ -123,7 +123,7 @@ func (l *blockedPops) check(ctx context.Context) {
 	}
 	for i := range l.asleep {
 		list := l.w.clients[0].client.List(l.key(i))
-		l.w.eventually(ctx, "waking the client that waits at "+l.key(i), func() error {
+		l.w.eventually(ctx, "waking the client that is blocked on "+l.key(i), func() error {
 			if l.asleep[i] == nil {
 				return nil
 			}
@@ -131,7 +131,7 @@ func (l *blockedPops) check(ctx context.Context) {
 			if n == 0 && err == nil { // push again if a pop with an unknown outcome took the element
 				_, err = list.PushRight(ctx, "element")
 			}
-			return errors.Join(errors.New("it still waits"), err)
+			return errors.Join(errors.New("the client is still blocked"), err)
 		})
 	}
 }

@@ -75,7 +75,7 @@ func (w *World) readerEnded(ctx context.Context, err error) (gap bool) {
 		w.countEvent("feed: gaps")
 		return true
 	default:
-		w.fail("a reader of the change log ends: %v", err)
+		w.fail("a change log reader stopped: %v", err)
 	}
 	return false
 }
@@ -92,7 +92,7 @@ func (l *replay) apply(t *changelog.Transaction) error {
 		}
 	}
 	if t.Partial && !l.w.mayLoseChangeLog() { // a lost part is harmless if it changed nothing
-		return fmt.Errorf("at %v, it has half of a transaction", l.merger.Position())
+		return fmt.Errorf("at %v, the change log contains half of a transaction", l.merger.Position())
 	}
 	return l.afterEach()
 }
@@ -145,7 +145,7 @@ func (l *replay) split(parent *store.Table, split changelog.Split) {
 
 func (l *replay) check(ctx context.Context) {
 	defer l.stop()
-	l.w.eventually(ctx, "the replayed change log", func() error {
+	l.w.eventually(ctx, "comparing the replayed change log", func() error {
 		if l.lost || len(l.w.result.Broken) > 0 {
 			return nil
 		}
@@ -169,14 +169,14 @@ func (l *replay) compare(want map[string]client.Entry) (err error) {
 			withEntry(l.tables[number], key, func(_ *store.Stripe, _ uint64, e *store.Entry) {
 				delete(unseen, string(key))
 				if w, found := want[string(key)]; !l.matches(e, w, found) {
-					err = fmt.Errorf("it has %q in version %d with %.80q, and the cluster %+v",
+					err = fmt.Errorf("the replay has %q at version %d with the value %.80q, but the cluster has %+v",
 						key, e.Version, valueOf(e), w)
 				}
 			})
 		}
 	}
 	for key := range unseen {
-		err = cmp.Or(err, fmt.Errorf("it lacks %q, and is at %v", key, l.merger.Position()))
+		err = cmp.Or(err, fmt.Errorf("the replay is missing %q at position %v", key, l.merger.Position()))
 	}
 	return err
 }

@@ -36,7 +36,7 @@ func (w *World) restoreElsewhere() {
 	}
 	from, err := backup.Open(backup.Local(l.disk, l.newest))
 	if err != nil {
-		w.fail("%s cannot be opened any more: %v", l.newest, err)
+		w.fail("%s can no longer be opened: %v", l.newest, err)
 		return
 	}
 	w.phase("restore")
@@ -101,7 +101,8 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 	ctx, cancel := timeLimit(time.Minute)
 	db := w.clients[0].client
 	if t, err := db.Topology(ctx); err != nil || from.Fits(t.ClusterID) == nil {
-		w.fail("a backup of cluster %s passes for one of cluster %s: %v", from.ClusterID, t.ClusterID, err)
+		w.fail("a backup of cluster %s was accepted as a backup of cluster %s (error: %v)",
+			from.ClusterID, t.ClusterID, err)
 	}
 	var others sync.WaitGroup
 	defer others.Wait()
@@ -142,7 +143,7 @@ func (w *World) seesWholeOrNothing(ctx context.Context, key string) {
 	for timeutil.Sleep(ctx, 5*time.Millisecond) {
 		seen, err := w.clients[0].client.Do(ctx, "EVAL_RO", script, 1, key)
 		if err == nil && seen != "0 -2" && seen != fmt.Sprint(largeElements, 1) {
-			w.fail("during a restore, a reader has seen a part of %s: its length and TTL are %v", key, seen)
+			w.fail("a reader saw part of %s during a restore: its length and TTL are %v", key, seen)
 			return
 		}
 	}
@@ -192,16 +193,18 @@ func (w *World) holds(want map[string]client.Entry, files []backup.File) {
 			continue
 		}
 		if !found || !bytes.Equal(g.Value, e.Value) || g.Typed != e.Typed || !g.ExpiresAt.Equal(e.ExpiresAt) {
-			w.fail("the backup has %.300v, and the restored cluster %.300v", fmt.Sprint(e), fmt.Sprint(g))
+			w.fail("the backup contains %.300v, but the restored cluster contains %.300v",
+				fmt.Sprint(e), fmt.Sprint(g))
 		}
 		reached := func(f backup.File) bool { return g.Version <= f.Index }
 		if g.Version <= e.Version || slices.ContainsFunc(files, reached) {
-			w.fail("after a restore, %s has the version %d, which the first cluster has reached", key, g.Version)
+			w.fail("after the restore, %s has version %d, which the first cluster had already reached",
+				key, g.Version)
 		}
 	}
 	for key := range got {
 		if !strings.HasPrefix(key, "alive-") { // see keyIn
-			w.fail("the restored cluster has %s, which is not in the backup", key)
+			w.fail("the restored cluster contains %s, which is not in the backup", key)
 		}
 	}
 }

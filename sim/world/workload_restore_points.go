@@ -43,7 +43,7 @@ func (w *World) clockError() time.Duration {
 func (l *restorePoints) check(ctx context.Context) {
 	w := l.w
 	var past *undo.Past
-	opened := w.eventually(ctx, "the list of bases", func() (err error) {
+	opened := w.eventually(ctx, "listing the undo bases", func() (err error) {
 		past, err = undo.Open(ctx, l.client)
 		return err
 	})
@@ -71,7 +71,7 @@ func (l *restorePoints) checkPoint(past *undo.Past, target time.Time) {
 		err = w.workloads.serial.txns.CheckPrefix(state, l.applyLag.By(at-w.clockError()), at+w.clockError())
 	}
 	if err != nil {
-		w.fail("the restore to %v: %v", at, err)
+		w.fail("restoring to %v: %v", at, err)
 	}
 	w.countEvent("undo: restore points")
 }

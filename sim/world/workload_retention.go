@@ -55,7 +55,7 @@ func (l *retention) check(context.Context) {
 	}
 	ctx, cancel := timeLimit(time.Minute) // a failed snapshot is retried after 30 seconds
 	defer cancel()
-	l.w.eventually(ctx, "the restore that the status promises", func() error { return l.restoreOldest(ctx) })
+	l.w.eventually(ctx, "restoring to the oldest advertised time", func() error { return l.restoreOldest(ctx) })
 	l.checkErasure()
 }
 
@@ -68,13 +68,13 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 		return err
 	}
 	if len(st.ChangeLog.Lacking) > 0 {
-		return fmt.Errorf("undo lacks the partitions %v", st.ChangeLog.Lacking)
+		return fmt.Errorf("undo is not available for the partitions %v", st.ChangeLog.Lacking)
 	}
 	now := time.Now()
 	since := time.UnixMilli(st.ChangeLog.SinceMs)
 	required := now.Add(time.Second - shortRetention) // undo must reach this far back if disk space allows
 	if !w.mayLoseChangeLog() && since.After(required) && since.After(l.writes[0].sent) {
-		w.fail("undo reaches back only %v, although the disks have space", now.Sub(since))
+		w.fail("undo reaches back only %v, although the disks have enough space", now.Sub(since))
 	}
 	target := slices.MaxFunc([]time.Time{since, required, l.writes[0].sent.Add(beat)}, time.Time.Compare)
 	past, err := undo.Open(ctx, l.client)
@@ -90,7 +90,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	if err != nil {
 		after, _ := w.operator.status()
 		if reach := after.ChangeLog; reach != nil && len(reach.Lacking) == 0 && reach.SinceMs <= target.UnixMilli() {
-			w.fail("the status promises undo since %v, but: %v", since.Sub(w.began), err)
+			w.fail("the status advertises undo back to %v, but the restore failed: %v", since.Sub(w.began), err)
 		}
 		return err
 	}
@@ -106,7 +106,8 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 		tooNew := number == restored && write.sent.After(target.Add(2*time.Millisecond))
 		missed := number > restored && !write.acknowledged.IsZero() && write.acknowledged.Before(target.Add(-slack))
 		if tooNew || (missed && !mayBeLate) {
-			w.fail("the state at %v has write %d, which write %d contradicts", target.Sub(w.began), restored, number)
+			w.fail("the state restored at %v contains write %d, which is inconsistent with the timing of write %d",
+				target.Sub(w.began), restored, number)
 		}
 	}
 	w.countEvent("retention: restores")
@@ -119,7 +120,7 @@ func (l *retention) checkErasure() {
 	w := l.w
 	ctx, cancel := timeLimit(shortRetention + time.Minute)
 	defer cancel()
-	w.eventually(ctx, "the deletion", func() error {
+	w.eventually(ctx, "deleting the secret", func() error {
 		l.send(ctx, secretKey, false, "set", secretKey, secretValue)
 		return errorOf(l.send(ctx, secretKey, false, "getdel", secretKey))
 	})
@@ -140,7 +141,7 @@ func (l *retention) checkErasure() {
 		})
 		conn.close()
 		if found := fileWith(m.disk.mem, dataDir, secretValue); erased && found != "" && !m.disk.damaged {
-			w.fail("after BGREWRITEAOF, node %d has a deleted value in %s", m.number, found)
+			w.fail("after BGREWRITEAOF, node %d still has a deleted value in %s", m.number, found)
 		}
 		w.countEvent("retention: disks searched")
 	}

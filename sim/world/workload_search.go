@@ -117,7 +117,8 @@ func (l *searches) changeIndexes(ctx context.Context, u *user) {
 		r = u.redis.do(ctx, "FT.DROPINDEX", name)
 	}
 	if strings.HasPrefix(r.Got, "!Index") || strings.HasPrefix(r.Got, "!Unknown") {
-		l.w.fail("the only FT.CREATE or FT.DROPINDEX of %s has the reply %s", name, r.Got)
+		l.w.fail("the first FT.CREATE or FT.DROPINDEX of %s returned %s, which suggests "+
+			"that it ran twice", name, r.Got)
 	}
 }
 
@@ -142,7 +143,7 @@ func (l *searches) search(ctx context.Context, u *user) error {
 	from := pick(u.rng, []int{0, before[0].acked, before[1].acked + 1})
 	r := u.redis.do(ctx, "FT.SEARCH", "docs", fmt.Sprintf("@n:[%d +inf]", from), "LIMIT", "0", "10000")
 	if strings.HasPrefix(r.Got, "!Unknown") {
-		l.w.fail("a search at %v does not know the index, whose creation was acknowledged: %s", since, r.Got)
+		l.w.fail("a search at %v did not find the index, although its creation was acknowledged: %s", since, r.Got)
 	}
 	if !strings.HasPrefix(r.Got, "[") {
 		l.w.countEvent("search: errors")
@@ -154,7 +155,7 @@ func (l *searches) search(ctx context.Context, u *user) error {
 		err = errors.Join(l.checkPairs(found, from, before), l.checkNotes(found, since, started))
 	}
 	if err != nil {
-		l.w.fail("a search at %v on %s for the numbers from %d: %v", since, u.redis.to.address, from, err)
+		l.w.fail("a search at %v on %s for n >= %d: %v", since, u.redis.to.address, from, err)
 	}
 	return nil
 }
@@ -169,11 +170,11 @@ func parseHits(reply string, from int) (found map[string]int, err error) {
 	for ; len(rows) >= 3 && rows[1] == "n"; rows = rows[3:] {
 		found[rows[0]] = integer(rows[2])
 		if integer(rows[2]) < from {
-			return nil, fmt.Errorf("%s has the number %s, which does not match", rows[0], rows[2])
+			return nil, fmt.Errorf("%s has n = %s, which does not match the query", rows[0], rows[2])
 		}
 	}
 	if len(found) != count || len(words) != 1+3*count {
-		return nil, fmt.Errorf("the count is not that of the different, complete rows: %s", reply)
+		return nil, fmt.Errorf("the count does not equal the number of distinct, complete rows: %s", reply)
 	}
 	return found, nil
 }
@@ -185,9 +186,10 @@ func (l *searches) checkPairs(found map[string]int, from int, before [3]document
 		least := before[i].acked
 		switch {
 		case first != second:
-			return fmt.Errorf("it shows half of a transaction: %v are %d and %d (0: missing)", t.keys, first, second)
+			return fmt.Errorf("the result shows half of a transaction: %v are %d and %d (0 means missing)",
+				t.keys, first, second)
 		case first < least && (first != 0 || least >= from):
-			return fmt.Errorf("%v are %d (0: missing), but %d was acknowledged before", t.keys, first, least)
+			return fmt.Errorf("%v are %d (0 means missing), but %d was acknowledged earlier", t.keys, first, least)
 		case first > t.sent:
 			return fmt.Errorf("%v are %d after only %d increments", t.keys, first, t.sent)
 		}
@@ -202,11 +204,11 @@ func (l *searches) checkNotes(found map[string]int, since time.Duration, started
 		mayHaveExpired := time.Until(n.expireAt) <= l.w.skew.ahead+rounding
 		switch late := started.Sub(n.expireAt); {
 		case !has && n.mustExist(since) && !mayHaveExpired:
-			return fmt.Errorf("it lacks %s, which was created at %v", n.key, n.created)
+			return fmt.Errorf("the result is missing %s, which was created at %v", n.key, n.created)
 		case has && n.mustBeGone(since):
-			return fmt.Errorf("it has %s, which was deleted at %v", n.key, n.deleted)
+			return fmt.Errorf("the result contains %s, which was deleted at %v", n.key, n.deleted)
 		case has && late > l.w.skew.behind+rounding:
-			return fmt.Errorf("it has %s, %v after its expiry", n.key, late)
+			return fmt.Errorf("the result contains %s, which expired %v ago", n.key, late)
 		}
 	}
 	return nil

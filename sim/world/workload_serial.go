@@ -95,7 +95,7 @@ func (l *serial) check(ctx context.Context) {
 	reading, cancel := l.w.liveness()
 	defer cancel()
 	if unread := l.callers[0].ReadAll(reading); unread > 0 {
-		l.w.fail("%d keys of transactions cannot be read", unread)
+		l.w.fail("%d keys of the transaction workload could not be read", unread)
 	}
 	r := l.txns.Check()
 	for i := range r.History {
@@ -109,6 +109,6 @@ func (l *serial) check(ctx context.Context) {
 	figures.Events.add("serial: failed", int(total.Failed))
 	figures.Events.add("serial: unknown", int(total.Unknown))
 	if r.Verdict != history.Legal {
-		l.w.fail("the transactions are %v\n%s", r.Verdict, r.Evidence())
+		l.w.fail("the transaction history is %v\n%s", r.Verdict, r.Evidence())
 	}
 }

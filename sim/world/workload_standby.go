@@ -66,9 +66,9 @@ func (l *standbyWorkload) follow(ctx context.Context) {
 		case err == nil, ctx.Err() != nil:
 			return
 		case errors.Is(err, standby.ErrNeedsCopy) && !w.mayLoseChangeLog() && !w.rewound:
-			w.fail("the follower ends: %v", err)
+			w.fail("the follower stopped: %v", err)
 		}
-		w.log.Info("the follower begins a new copy", "err", err)
+		w.log.Info("the follower is starting a new copy", "err", err)
 		w.countEvent("standby: new copies")
 		l.copies++
 		time.Sleep(200 * time.Millisecond)
@@ -119,7 +119,7 @@ func (l *standbyWorkload) check(context.Context) {
 	const clockError = 2 * time.Millisecond
 	for _, c := range l.claims {
 		if err := l.w.workloads.serial.txns.CheckPrefix(c.state, c.complete-clockError, c.at); err != nil {
-			l.w.fail("the standby at %v, which is complete up to %v: %v", c.at, c.complete, err)
+			l.w.fail("the standby as read at %v should be complete up to %v: %v", c.at, c.complete, err)
 		}
 		l.w.countEvent("standby: states")
 	}
@@ -137,9 +137,9 @@ func (l *standbyWorkload) promote() {
 	ctx, cancel := timeLimit(time.Minute)
 	defer cancel()
 	var want map[string]client.Entry
-	if w.eventually(ctx, "the promotion of the standby", func() (err error) {
+	if w.eventually(ctx, "promoting the standby", func() (err error) {
 		if status := l.usable(ctx); status == nil || status.CompleteMs <= now {
-			return fmt.Errorf("its status is %+v", status)
+			return fmt.Errorf("the standby's status is %+v", status)
 		}
 		want, err = scanAll(ctx, l.client, 1000, 0)
 		if err == nil {

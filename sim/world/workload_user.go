@@ -93,7 +93,7 @@ func (u *user) send(ctx context.Context, key string, readOnly bool, args ...stri
 	}
 	text, err := readPlain(resp.NewReplyReader(bytes.NewReader(raw)))
 	if err != nil {
-		u.w.fail("the reply to %q is %q", args, raw)
+		u.w.fail("cannot parse the reply to %q: %q", args, raw)
 	}
 	return redisReply(text)
 }

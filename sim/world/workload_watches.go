@@ -98,14 +98,15 @@ func (f *watcher) follow(ctx context.Context, watch *client.Watcher) error {
 func (f *watcher) see(c client.Change) {
 	f.w.countEvent("watches: changes")
 	if c.Version <= f.versions[c.Key] {
-		f.w.fail("the watch of %s shows version %d of %s after version %d", f.key, c.Version, c.Key, f.versions[c.Key])
+		f.w.fail("the watch on %s reported version %d of %s after version %d",
+			f.key, c.Version, c.Key, f.versions[c.Key])
 	}
 	f.versions[c.Key] = c.Version
 	if c.Version <= f.first[c.Key].Version {
 		return
 	}
 	if last := f.values[c.Key]; counted(c.Previous.Value) != last || counted(c.Value) != last+1 {
-		f.w.fail("the watch of %s shows that %s was %v from %q to %q; before, it has shown %d",
+		f.w.fail("the watch on %s reported that %s was %v from %q to %q, but its last reported value was %d",
 			f.key, c.Key, c.Type, c.Previous.Value, c.Value, last)
 	}
 	f.values[c.Key] = counted(c.Value)
@@ -119,7 +120,7 @@ func (f *watcher) ended(ctx context.Context, err error) {
 	case errors.Is(err, client.ErrCompacted) && f.w.skew != skew{}:
 		f.w.countEvent("watches: restarted")
 	default:
-		f.w.fail("the watch of %s ends: %v", f.key, err)
+		f.w.fail("the watch on %s stopped: %v", f.key, err)
 	}
 }
 
@@ -128,10 +129,10 @@ func (l *watches) check(ctx context.Context) {
 	for _, f := range l.all {
 		for i := range f.pairs {
 			p := &f.pairs[i]
-			f.w.eventually(ctx, "the watch of "+f.key, func() error {
+			f.w.eventually(ctx, "the watch on "+f.key, func() error {
 				want, err := l.ledger.readPair(ctx, p)
 				if got := f.values[p.keys[0]]; got != want || err != nil {
-					return errors.Join(fmt.Errorf("it has shown %d for %s, which is %d", got, p.keys[0], p.least()),
+					return errors.Join(fmt.Errorf("the watch reported %d for %s, want %d", got, p.keys[0], p.least()),
 						err)
 				}
 				return nil

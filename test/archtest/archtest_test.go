@@ -19,7 +19,7 @@ func TestImports_PointOneWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(files) < 10 {
-		t.Fatalf("found %d Go files under %s: the walk is broken", len(files), root)
+		t.Fatalf("found only %d Go files under %s, want at least 10; the directory walk is broken", len(files), root)
 	}
 	for _, v := range violations(files) {
 		t.Error(v)
@@ -40,7 +40,8 @@ func TestImports_ProductNeverImportsTheMeansOfTesting(t *testing.T) {
 		}
 		for _, imported := range f.Imports {
 			if target, ours := relative(imported); ours && matches(meansOfTesting, target) {
-				t.Errorf("%s imports %s: let the test pass in what it needs, as with node.Machine", f.Path, target)
+				t.Errorf("%s imports the test package %s; have the test inject the dependency instead, as "+
+					"with node.Machine", f.Path, target)
 			}
 		}
 	}
@@ -91,7 +92,7 @@ func TestImports_RaftgroupKnowsNoCommandsTablesOrProtocols(t *testing.T) {
 		}
 	}
 	if !slices.Contains(reached, "base/vfs") || !slices.Contains(reached, "protocol/stats") {
-		t.Errorf("the test has followed only %v", reached)
+		t.Errorf("followed the imports only to %v, want base/vfs and protocol/stats among them", reached)
 	}
 }
 
@@ -112,7 +113,7 @@ func TestPackages_EveryPackageHasItsContractInOnePlace(t *testing.T) {
 		// A single-file package may keep its package comment in that file. Staticcheck verifies
 		// that the comment exists.
 		if !documented[pkg] && files > 1 {
-			t.Errorf("package %s has no doc.go: it is the package's contract", pkg)
+			t.Errorf("package %s has several files but no doc.go to document its contract", pkg)
 		}
 	}
 }
@@ -127,24 +128,25 @@ func TestRules_CatchEachKindOfViolation(t *testing.T) {
 		// want is a substring of the expected violation, or empty if the file is valid.
 		want string
 	}{
-		{"down is fine", file("internal/node", module+"/internal/storage/store"), ""},
-		{"the standard library is fine", file("internal/node", "net"), ""},
+		{"importing a lower layer is allowed", file("internal/node", module+"/internal/storage/store"), ""},
+		{"importing the standard library is allowed", file("internal/node", "net"), ""},
 		{"up", file("internal/storage/store", module+"/internal/node"), "may only import"},
 		{"sideways", file("internal/storage/wal", module+"/internal/storage/snapshot"), "may only import"},
-		{"the root from below", file("internal/server", module), "may only import"},
-		{"base reaching the protocols", file("internal/base/vfs", module+"/internal/protocol/wire"), "may only import"},
-		{"a new package has its folder's rule", file("internal/types/shiny", module+"/internal/command"), ""},
+		{"a lower layer importing the root", file("internal/server", module), "may only import"},
+		{"base importing a protocol", file("internal/base/vfs", module+"/internal/protocol/wire"), "may only import"},
+		{"a new package inherits its directory's rule", file("internal/types/shiny", module+"/internal/command"), ""},
 		{"one data type importing another", file("internal/types/shiny", module+"/internal/types/hash"), "may only import"},
 		{"the list of data types", file("internal/types", module+"/internal/types/hash"), ""},
-		{"a front end reaching the node", file("internal/server/redis", module+"/internal/node"), "may only import"},
-		{"the client reaching the server", file("client", module+"/internal/server"), "may only import"},
-		{"the course reaching the node", file("learn/09-cluster", module+"/internal/node"), "may only import"},
-		{"the product reaching the course", file("internal/node", module+"/learn/02-table/table"), "may only import"},
-		{"an unknown folder", file("internal/shiny", module+"/internal/node"), "has no rule"},
+		{"a front end importing the node", file("internal/server/redis", module+"/internal/node"), "may only import"},
+		{"the client importing the server", file("client", module+"/internal/server"), "may only import"},
+		{"the course importing the node", file("learn/09-cluster", module+"/internal/node"), "may only import"},
+		{"production code importing the course",
+			file("internal/node", module+"/learn/02-table/table"), "may only import"},
+		{"an unknown directory", file("internal/shiny", module+"/internal/node"), "has no rule"},
 		{"an unknown import", file("internal/node", module+"/internal/shiny"), "may only import"},
 		{"a socket in the replicated core", file("internal/cluster/raftgroup", "net"), "do without"},
-		{"a file past vfs", sourceFile{Path: "internal/storage/wal/x.go", Package: "internal/storage/wal", OSCalls: []string{"ErrExist", "Open"}}, "calls os.Open"},
-		{"a test reaching up", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module}}, ""},
+		{"file access that bypasses vfs", sourceFile{Path: "internal/storage/wal/x.go", Package: "internal/storage/wal", OSCalls: []string{"ErrExist", "Open"}}, "calls os.Open"},
+		{"a test importing a higher layer", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module}}, ""},
 		{"a test importing a command", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module + "/cmd/server"}}, "as processes"},
 	}
 	for _, c := range cases {
@@ -152,9 +154,9 @@ func TestRules_CatchEachKindOfViolation(t *testing.T) {
 			got := violations([]sourceFile{c.file})
 			switch {
 			case c.want == "" && len(got) > 0:
-				t.Errorf("unexpected: %v", got)
+				t.Errorf("violations = %v, want none", got)
 			case c.want != "" && (len(got) != 1 || !strings.Contains(got[0], c.want)):
-				t.Errorf("got %q, want one line with %q", got, c.want)
+				t.Errorf("violations = %q, want exactly one containing %q", got, c.want)
 			}
 		})
 	}

@@ -24,7 +24,7 @@ func TestLinks_BetweenThePagesLeadSomewhere(t *testing.T) {
 		pages = append(pages, found...)
 	}
 	if len(pages) < 5 {
-		t.Fatalf("found %d pages under %s: the patterns are broken", len(pages), root)
+		t.Fatalf("found only %d pages under %s, want at least 5; the glob patterns are broken", len(pages), root)
 	}
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
@@ -41,7 +41,7 @@ func TestLinks_BetweenThePagesLeadSomewhere(t *testing.T) {
 				where = filepath.Join(filepath.Dir(page), target)
 			}
 			if !hasAnchor(where, anchor) {
-				t.Errorf("%s: the link %q leads nowhere", page, match[1])
+				t.Errorf("%s: the target of the link %q does not exist", page, match[1])
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func TestDecisions_EachHasANumberADateAndAStatusAndIsListed(t *testing.T) {
 		}
 		number, _, ok := strings.Cut(name, "-")
 		if !ok || len(number) != 4 {
-			t.Errorf("%s: decisions are named NNNN-title.md", name)
+			t.Errorf("%s: the file name of a decision must have the form NNNN-title.md", name)
 		}
 		if other := taken[number]; other != "" {
 			t.Errorf("%s and %s have the same number", other, name)

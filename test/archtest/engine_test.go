@@ -35,11 +35,11 @@ func TestEngine_NeverSeesANativeFrame(t *testing.T) {
 			t.Errorf("%s uses %s: add a field to request.Options, and set it in Request.SetFrame", f.Path, use)
 		}
 		if use := bodyEncoding.Find(text); use != nil && !bodyFiles.MatchString(filepath.ToSlash(f.Path)) {
-			t.Errorf("%s uses %s: the bodies of native replies belong into the files *_native.go", f.Path, use)
+			t.Errorf("%s uses %s: encode native reply bodies only in files named *_native.go", f.Path, use)
 		}
 		checked++
 	}
 	if checked == 0 {
-		t.Fatal("found no file of the engine")
+		t.Fatal("found no source files in the engine packages")
 	}
 }

@@ -69,7 +69,7 @@ func TestPages_NameOnlyTestsThatExist(t *testing.T) {
 		}
 	}
 	if named < 50 {
-		t.Errorf("%d tests are named: the pattern is broken", named)
+		t.Errorf("the pages name only %d tests, want at least 50; the pattern is broken", named)
 	}
 }
 
@@ -80,7 +80,7 @@ func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, wrong := range faultProblems(string(text), testsOfModule(t)) {
-		t.Errorf("the table of faults in %s is wrong: %s", page, wrong)
+		t.Errorf("problem in the fault table in %s: %s", page, wrong)
 	}
 }
 
@@ -93,23 +93,23 @@ func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
 	}
 	sound := rows.String()
 	if wrong := faultProblems(sound, packages); len(wrong) > 0 {
-		t.Fatalf("unexpected: %v", wrong)
+		t.Fatalf("faultProblems(valid table) = %v, want none", wrong)
 	}
 	const row = "| **7** a fault | holds | `TestTorn`, `TestLost` | node `Torn`, test `Lo\\|st` |"
 	const tests = "`TestTorn`, `TestLost`"
 	for name, instead := range map[string]string{
-		"missing":             "",
-		"twice":               row + "\n" + row,
-		"out of order":        strings.Replace(row, "**7**", "**9**", 1),
-		"without a test":      strings.Replace(row, tests, "", 1),
-		"not run":             strings.Replace(row, "`Torn`", "`Lost`", 1),
-		"of another package":  strings.Replace(row, "node `Torn`", "wal `Torn`", 1),
-		"a broken expression": strings.Replace(row, "`Torn`", "`(Torn`", 1),
-		"a column too few":    strings.Replace(row, " holds |", "", 1),
+		"missing":           "",
+		"twice":             row + "\n" + row,
+		"out of order":      strings.Replace(row, "**7**", "**9**", 1),
+		"without a test":    strings.Replace(row, tests, "", 1),
+		"test not selected": strings.Replace(row, "`Torn`", "`Lost`", 1),
+		"wrong package":     strings.Replace(row, "node `Torn`", "wal `Torn`", 1),
+		"invalid pattern":   strings.Replace(row, "`Torn`", "`(Torn`", 1),
+		"missing column":    strings.Replace(row, " holds |", "", 1),
 	} {
 		changed := strings.Replace(sound, row+"\n", strings.TrimLeft(instead+"\n", "\n"), 1)
 		if wrong := faultProblems(changed, packages); len(wrong) == 0 {
-			t.Errorf("%s: not noticed", name)
+			t.Errorf("%s: faultProblems found nothing, want a problem", name)
 		}
 	}
 }
@@ -130,12 +130,12 @@ func faultProblems(page string, packages map[string][]string) (wrong []string) {
 		}
 		cells := strings.Split(strings.ReplaceAll(strings.TrimSpace(line), `\|`, "\x00"), "|")
 		if len(cells) != 6 {
-			wrong = append(wrong, "not four columns: "+line)
+			wrong = append(wrong, "row does not have four columns: "+line)
 			continue
 		}
 		if m := faultRow.FindStringSubmatch(line); m != nil {
 			if m[1] != fmt.Sprint(next) {
-				wrong = append(wrong, fmt.Sprintf("fault %s where %d is expected", m[1], next))
+				wrong = append(wrong, fmt.Sprintf("found fault %s, want fault %d", m[1], next))
 			}
 			next++
 		}
@@ -152,7 +152,7 @@ func faultProblems(page string, packages map[string][]string) (wrong []string) {
 		}
 	}
 	if next != faults+1 {
-		wrong = append(wrong, fmt.Sprintf("%d faults, there are %d", next-1, faults))
+		wrong = append(wrong, fmt.Sprintf("found %d faults, want %d", next-1, faults))
 	}
 	return wrong
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-var updateMessages = flag.Bool("update-messages", false, "write testdata/messages.txt anew, for a new version of the peer protocol")
+var updateMessages = flag.Bool("update-messages", false, "regenerate testdata/messages.txt for a new "+
+	"version of the peer protocol")
 
 // messagesFile is a golden file that lists the messages nodes can send each other. Its first line
 // gives the peer protocol version that the list belongs to.
@@ -61,15 +62,18 @@ func TestMessagesBetweenNodes_ChangeOnlyWithTheVersionOfThePeerProtocol(t *testi
 	case list == now && recorded == int(clusterversion.Newest):
 		return
 	case clusterversion.Newest == clusterversion.Released:
-		t.Errorf("what nodes send each other has changed:\n%sA release has this version, so add one to package clusterversion", difference(list, now))
+		t.Errorf("the messages between nodes have changed:\n"+
+			"%sThe current version has been released, so add a new one to package clusterversion",
+			difference(list, now))
 	case *updateMessages:
 		if err := os.WriteFile(messagesFile, fmt.Appendf(nil, "version %d\n%s", clusterversion.Newest, now),
 			0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("what nodes send each other has changed:\n%sSend it only at cluster version %d, and record it: "+
-			"go test ./test/archtest -run MessagesBetweenNodes -update-messages",
+		t.Errorf("the messages between nodes have changed:\n"+
+			"%sUse the new form only at cluster version %d, and record it with: go test ./test/archtest "+
+			"-run MessagesBetweenNodes -update-messages",
 			difference(list, now), clusterversion.Newest)
 	}
 }
@@ -100,7 +104,7 @@ func declaredMessages(t *testing.T) string {
 			}
 		}
 		if found == 0 {
-			t.Fatalf("no message is declared in %s: the table is out of date", m.dir)
+			t.Fatalf("no message is declared in %s; update the messages table", m.dir)
 		}
 	}
 	slices.Sort(lines)

@@ -43,7 +43,7 @@ func TestNames_BeginWithTheirSubject(t *testing.T) {
 		return err
 	})
 	if err != nil || seen < 1000 {
-		t.Fatalf("found %d tests: %v", seen, err)
+		t.Fatalf("found %d tests (error: %v), want at least 1000", seen, err)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestNames_RuleRejectsOtherForms(t *testing.T) {
 		"TestBLPop_serves_them":   false,
 	} {
 		if got := wellNamed(name); got != want {
-			t.Errorf("%s: accepted %v, want %v", name, got, want)
+			t.Errorf("wellNamed(%s) = %v, want %v", name, got, want)
 		}
 	}
 }

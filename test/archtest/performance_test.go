@@ -23,12 +23,12 @@ func TestPerformance_ExplainsExactlyTheRowsThatMissATarget(t *testing.T) {
 	explained := rowsIn(reasons, "")
 	for row := range missed {
 		if !explained[row] {
-			t.Errorf("the row %s misses a target: say why below %q", row, heading)
+			t.Errorf("row %s misses a target; explain why under %q", row, heading)
 		}
 	}
 	for row := range explained {
 		if !missed[row] {
-			t.Errorf("the row %s meets its targets: remove it below %q", row, heading)
+			t.Errorf("row %s meets its targets; remove its explanation under %q", row, heading)
 		}
 	}
 }

@@ -46,11 +46,11 @@ func TestComments_ReferToIdentifiersThatExist(t *testing.T) {
 		}
 	}
 	if len(mentions) < 10 {
-		t.Errorf("found %d references in comments: the pattern is broken", len(mentions))
+		t.Errorf("found only %d references in comments, want at least 10; the pattern is broken", len(mentions))
 	}
 	for _, m := range mentions {
 		if !declared[m.name] {
-			t.Errorf("%s: the comment says \"see %s\", which does not exist", m.where, m.name)
+			t.Errorf(`%s: the comment says "see %s", but no such identifier exists`, m.where, m.name)
 		}
 	}
 }

@@ -34,21 +34,21 @@ func checkImport(f sourceFile, imported string) string {
 		// A test may import a package from a higher layer. For example, the client's tests need a
 		// server.
 		if ours && strings.HasPrefix(target, "cmd/") && strings.Count(target, "/") == 1 {
-			return "tests run commands as processes, they do not import them"
+			return "tests must run commands as processes instead of importing them"
 		}
 		return ""
 	}
 	if !ours {
 		for packages, banned := range mustNotImport {
 			if matches(packages, f.Package) && matches(banned, imported) {
-				return "the package promises to do without it"
+				return "this package is required to do without it (see mustNotImport in test/archtest/folders.go)"
 			}
 		}
 		return ""
 	}
 	allowed, ok := allowedImports(f.Package)
 	if !ok {
-		return "its folder has no rule: add one to test/archtest/folders.go"
+		return "this directory has no rule; add one to test/archtest/folders.go"
 	}
 	if !matches(allowed, target) {
 		return "it may only import " + allowed

@@ -103,7 +103,7 @@ func TestStyle_LinesAreShortAndStatementsHaveOneEffect(t *testing.T) {
 		}
 	}
 	if len(longLines) > maxLongLines {
-		t.Errorf("%d lines are above %d columns, and the limit is %d:\n%s",
+		t.Errorf("%d lines exceed %d columns, want at most %d:\n%s",
 			len(longLines), maxColumns, maxLongLines, strings.Join(longLines, "\n"))
 	}
 }
@@ -122,7 +122,7 @@ func TestStyle_FindsEachKindOfProblem(t *testing.T) {
 	} {
 		r := checkStyle(t, "x.go", "package x\nfunc _() {\n"+code+"\n}")
 		if got := append(r.longLines, r.packedStatements...); len(got) != want {
-			t.Errorf("%.40q: %q, want %d problems", code, got, want)
+			t.Errorf("checkStyle(%.40q) = %q, want %d problems", code, got, want)
 		}
 	}
 }

@@ -56,10 +56,10 @@ func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
 			}
 		}
 		if linked["github.com/redis/go-redis/v9"] {
-			t.Errorf("the tests of %s import go-redis: use resptest, or the build tag integration", pkg)
+			t.Errorf("the tests of %s import go-redis; use resptest, or add the integration build tag", pkg)
 		}
 		if linked["internal/app"] && !matches(mayLinkAServer, pkg) {
-			t.Errorf("the tests of %s contain a whole server: give them the build tag integration", pkg)
+			t.Errorf("the tests of %s link a complete server; add the integration build tag", pkg)
 		}
 	}
 }

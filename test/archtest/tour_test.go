@@ -48,7 +48,7 @@ func TestTour_NamesOnlyCodeThatExists(t *testing.T) {
 		}
 	}
 	if checked < 50 {
-		t.Errorf("only %d names were found: the patterns are broken", checked)
+		t.Errorf("found only %d names, want at least 50; the patterns are broken", checked)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestPages_NameOnlyMutantsThatExist(t *testing.T) {
 		}
 	}
 	if named < 10 {
-		t.Errorf("only %d commands were found: the pattern is broken", named)
+		t.Errorf("found only %d commands, want at least 10; the pattern is broken", named)
 	}
 }
 

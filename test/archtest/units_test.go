@@ -16,7 +16,7 @@ var unitProgram = regexp.MustCompile(`(?m)^Exec\w+=(\S+)`)
 func TestUnits_RunOnlyOurProgramsAndTheShell(t *testing.T) {
 	units, err := filepath.Glob(filepath.Join(root, "packaging/*.service"))
 	if err != nil || len(units) == 0 {
-		t.Fatalf("no units found (%v)", err)
+		t.Fatalf("no systemd units found (%v)", err)
 	}
 	for _, unit := range units {
 		text, err := os.ReadFile(unit)
@@ -25,7 +25,7 @@ func TestUnits_RunOnlyOurProgramsAndTheShell(t *testing.T) {
 		}
 		for _, match := range unitProgram.FindAllStringSubmatch(string(text), -1) {
 			if program := match[1]; program != "/bin/sh" && !strings.HasPrefix(program, "vega-") {
-				t.Errorf("%s runs %s, which a machine may lack", unit, program)
+				t.Errorf("%s runs %s, which may not be installed", unit, program)
 			}
 		}
 	}

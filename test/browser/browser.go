@@ -30,7 +30,7 @@ func Open(t *testing.T, url string) *Page {
 	p := &Page{t: t, ctx: ctx}
 	// The first call starts the browser, which exits when ctx is canceled.
 	if err := chromedp.Do(ctx); err != nil {
-		t.Fatalf("no browser: %v (make test-browser installs one)", err)
+		t.Fatalf("cannot start a browser: %v (make test-browser installs one)", err)
 	}
 	p.Resize(1366, 768)
 	go func() {
@@ -42,7 +42,7 @@ func Open(t *testing.T, url string) *Page {
 				continue
 			}
 			if m.Type == chromedp.ConsoleError || m.Type == chromedp.ConsoleException {
-				t.Errorf("the page logs an error: %s (%s:%d)", m.Text, m.URL, m.Line)
+				t.Errorf("the page logged an error: %s (%s:%d)", m.Text, m.URL, m.Line)
 			}
 		}
 	}()
@@ -98,7 +98,7 @@ func (p *Page) Wait(expression string) {
 	_, err := chromedp.Run(p.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(patience)))
 	if err != nil {
 		text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string]("document.body.innerText"))
-		p.t.Fatalf("waiting for %s: %v\nthe page says:\n%s", expression, err, text)
+		p.t.Fatalf("waiting for %s: %v\npage text:\n%s", expression, err, text)
 	}
 }
 

@@ -93,7 +93,7 @@ func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 					}
 					got := toTheEnd(p, e.Number, fmt.Sprintf("%d,%d", r, c))
 					if want := e.Findings[r][c]; !want.Fits(got.Found) || got.Legal != want.Legal {
-						t.Errorf("%d,%d: %+v, want %+v", r, c, got, want)
+						t.Errorf("cell %d,%d: got %+v, want %+v", r, c, got, want)
 					}
 					// The first run is a recording. Showing the minor messages makes the page run
 					// the simulator.
@@ -107,7 +107,7 @@ func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 				}
 			}
 			if !Value[bool](p, "!!document.querySelector('.moral')") {
-				t.Error("all is found, and nothing sums it up")
+				t.Error("the page shows no conclusion after all cells have been run")
 			}
 		})
 	}
@@ -138,7 +138,7 @@ func TestLab_FirstVerdictDoesNotWaitForTheSimulator(t *testing.T) {
 	close(built)
 	p.Wait("window.loaded > 0 && window.lab.runs.length >= 2 && !document.querySelector('progress')")
 	if !Value[bool](p, "!!document.querySelector('#free') && window.lab.shows === '3/0,0'") {
-		t.Error("the run of experiment 3 has replaced free play")
+		t.Error("the pending run of experiment 3 replaced the free play page")
 	}
 }
 
@@ -153,7 +153,7 @@ func TestLab_FaultCanBeClicked(t *testing.T) {
 	p.Wait("[...document.querySelectorAll('#diagram .mark')].some(e => e.textContent === 'unknown')")
 	got := Value[string](p, "[...document.querySelectorAll('#faults select, [name=retry]')].map(e => e.value).join()")
 	if got != "1,replies,no" {
-		t.Errorf("the form shows %q", got)
+		t.Errorf("form values = %q, want 1,replies,no", got)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestLab_PhoneShowsLabelsAndBeginsAtTheTitle(t *testing.T) {
 	toTheEnd(p, 1, "0,0")
 	p.Wait("scrollY > 0 && [...document.querySelectorAll('.label.raft')].some(e => e.textContent === 'still leader?')")
 	Value[any](p, `document.querySelector(".ways a[href='#/2']").click()`)
-	p.Wait("document.title.startsWith('How old') && scrollY === 0")
+	p.Wait("document.title.startsWith('How stale') && scrollY === 0")
 }
 
 // The verdict is inserted above the diagram while the reader is still watching it, and must not
@@ -258,7 +258,7 @@ func TestLab_PhoneShowsNoLabelOverAMark(t *testing.T) {
 			return a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
 		}).map(mark => label.textContent + ' over ' + mark.textContent)).join()`
 	if got := Value[string](p, overlaps); got != "" {
-		t.Error(got)
+		t.Errorf("labels overlap marks: %s", got)
 	}
 }
 
@@ -286,7 +286,7 @@ func TestLab_LinkReplaysTheSameRun(t *testing.T) {
 	other := Open(t, link)
 	other.Wait("!!window.lab.shows")
 	if again := Value[string](other, "window.lab.shows"); again != first.Hash || first.Hash == "" {
-		t.Errorf("the link brings %q, the run was %q", again, first.Hash)
+		t.Errorf("the link produced a run with hash %q, want %q", again, first.Hash)
 	}
 }
 
@@ -323,7 +323,7 @@ func sameWithoutBrowser(t *testing.T, o *lab.Order, hash string) {
 		return
 	}
 	if here := simulator.Run(t, o); here.Hash != hash {
-		t.Errorf("%+v: the run here has the hash %s, in the browser %s", o, here.Hash, hash)
+		t.Errorf("%+v: hash is %s in a process but %s in the browser", o, here.Hash, hash)
 	}
 }
 
@@ -342,10 +342,10 @@ func TestLab_SiteIsSmall(t *testing.T) {
 	// The WebAssembly binary contains the whole server (see decision 0039). If this check fails,
 	// look for a large new dependency.
 	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 10_500_000 {
-		t.Errorf("the WebAssembly has %d bytes, compressed", wasm)
+		t.Errorf("the compressed WebAssembly binary is %d bytes, want 1 to 10,500,000", wasm)
 	}
 	if _, recording := size("recording-*.json"); recording > 40_000 {
-		t.Errorf("the largest first run has %d bytes", recording)
+		t.Errorf("the largest recording is %d bytes, want at most 40,000", recording)
 	}
 	html, _ := size("*.html")
 	css, _ := size("*.css")
@@ -354,6 +354,6 @@ func TestLab_SiteIsSmall(t *testing.T) {
 	_, experiment := size("experiment-*.json")
 	viewer, _ := size("source.*") // loaded as a separate page
 	if page := html + css + js - viewer + list + experiment; page > 105_000 {
-		t.Errorf("the page has %d bytes with its largest experiment", page)
+		t.Errorf("the page with its largest experiment is %d bytes, want at most 125,000", page)
 	}
 }

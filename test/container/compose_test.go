@@ -47,7 +47,7 @@ func openProject(t *testing.T, file string, services ...string) project {
 	}}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the logs:\n%s", p.compose("logs"))
+			t.Logf("compose logs:\n%s", p.compose("logs"))
 		}
 		p.compose("down", "--volumes")
 	})
@@ -71,7 +71,7 @@ func (p project) up() {
 	up.Stderr = &output
 	ended := make(chan error, 1)
 	go func() { ended <- up.Run() }()
-	suite.Eventually(p.t, "docker-compose up has ended", func() bool {
+	suite.Eventually(p.t, "docker-compose up has exited", func() bool {
 		for _, id := range strings.Fields(podman(p.t, "ps", "--quiet", "--filter",
 			"label=com.docker.compose.project")) {
 			execute(p.t, *podmanPath, "healthcheck", "run", id)
@@ -110,7 +110,7 @@ func TestCompose_ThreeNodesSurviveTheLossOfOne(t *testing.T) {
 	p.compose("down")
 	p.compose("up", "--detach", "vega1")
 	alone := p.service("vega1")
-	suite.Eventually(t, "the node listens", func() bool { return alone.shell("nc -z 127.0.0.1 6379").code == 0 })
+	suite.Eventually(t, "the node is listening", func() bool { return alone.shell("nc -z 127.0.0.1 6379").code == 0 })
 	alone.wantChecks(check{"redis-cli -e get before", 1, ""}, check{"vega-server health", 1, "not ready"})
 
 	p.up()

@@ -18,12 +18,12 @@ func TestUser_IsNeverRoot(t *testing.T) {
 		command       string
 		want          int
 	}{
-		{name: "a directory that Docker has created", want: 999},
-		{name: "a directory of the host's user", owner: 1000, want: 1000},
+		{name: "a directory created by Docker", want: 999},
+		{name: "a directory owned by the host user", owner: 1000, want: 1000},
 		{name: "user root", options: "--user root", want: 999},
 		{name: "user redis", options: "--user redis", owner: 999, want: 999},
 		{name: "user valkey", options: "--user valkey", owner: 999, want: 999},
-		{name: "a read-only root", options: "--read-only --read-only-tmpfs=false", want: 999},
+		{name: "a read-only root file system", options: "--read-only --read-only-tmpfs=false", want: 999},
 		{name: "the server as the entry point", options: "--entrypoint /usr/local/bin/redis-server", want: 999},
 		{name: "another directory", options: "--volume /var/lib/redis", command: "--dir /var/lib/redis", want: 999},
 	} {
@@ -34,7 +34,7 @@ func TestUser_IsNeverRoot(t *testing.T) {
 			must(t, c.client("").Set(t.Context(), "k", "v", 0).Err())
 		})
 	}
-	t.Run("without the capabilities to change it", func(t *testing.T) {
+	t.Run("without the capabilities to switch users", func(t *testing.T) {
 		run(t, "--cap-drop ALL").wantRefusal("does not run as root", "set the user to 999")
 	})
 	t.Run("a misspelled directory", func(t *testing.T) {
@@ -42,7 +42,8 @@ func TestUser_IsNeverRoot(t *testing.T) {
 	})
 	t.Run("a router", func(t *testing.T) {
 		c := run(t, "", "vega-router", "--cluster", "127.0.0.1:1")
-		suite.Eventually(t, "the router listens", func() bool { return c.shell("nc -z 127.0.0.1 8350").code == 0 })
+		suite.Eventually(t, "the router is listening",
+			func() bool { return c.shell("nc -z 127.0.0.1 8350").code == 0 })
 		c.wantUser(999)
 	})
 }
@@ -74,7 +75,7 @@ func TestArguments_ReachTheServer(t *testing.T) {
 	t.Run("VALKEY_EXTRA_FLAGS", func(t *testing.T) {
 		startFile{password: password}.check(t, run(t, "--env VALKEY_EXTRA_FLAGS=--requirepass="+password))
 	})
-	t.Run("a command of vega-server", func(t *testing.T) {
+	t.Run("a vega-server subcommand", func(t *testing.T) {
 		if got := podman(t, "run", "--rm", "vegadb", "config"); !strings.Contains(got, `addr = "0.0.0.0:6379"`) {
 			t.Errorf("config does not show port 6379:\n%s", got)
 		}
@@ -82,7 +83,7 @@ func TestArguments_ReachTheServer(t *testing.T) {
 	t.Run("a replica", func(t *testing.T) {
 		run(t, "", "--replicaof", "primary", "6379").wantRefusal("replicaof")
 	})
-	t.Run("a node of a cluster without a secret", func(t *testing.T) {
+	t.Run("a cluster node without a secret", func(t *testing.T) {
 		run(t, "", strings.Fields("--peer-addr 0.0.0.0:8344 --advertise-peer-addr a:8344 --advertise-addr a:6379")...).
 			wantRefusal("cluster-secret-file")
 	})
@@ -99,7 +100,8 @@ func (c container) wantChecks(checks ...check) {
 	c.t.Helper()
 	for _, want := range checks {
 		if r := c.shell(want.command); r.code != want.code || !strings.Contains(r.stdout+r.stderr, want.output) {
-			c.t.Errorf("%s: %+v, want exit code %d and the output %q", want.command, r, want.code, want.output)
+			c.t.Errorf("%s: got %+v, want exit code %d and output containing %q",
+				want.command, r, want.code, want.output)
 		}
 	}
 }
@@ -136,7 +138,7 @@ func TestHealthChecks_WorkWithTLS(t *testing.T) {
 		check{"vega-client --tls-ca /tmp/certs/ca.crt ping", 0, "PONG"},
 	)
 	if strings.Contains(c.log(), "connection closed") {
-		t.Error("a check was logged as a closed connection, want silence")
+		t.Error(`a health check caused a "connection closed" log message, want none`)
 	}
 	c.wantChecks(check{"redis-cli -e ping", 1, "this port requires TLS"})
 }

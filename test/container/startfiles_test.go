@@ -140,12 +140,12 @@ func (f startFile) check(t *testing.T, c container) {
 	c.wantUser(cmp.Or(f.user, 999))
 	if f.health != "" {
 		if r := c.shell(f.health); r.code != 0 {
-			t.Errorf("the health check %q has failed: %+v", f.health, r)
+			t.Errorf("health check %q failed: %+v", f.health, r)
 		}
 	}
 	if f.password != "" {
 		if err := c.client("").Get(t.Context(), "new").Err(); err == nil || !strings.Contains(err.Error(), "NOAUTH") {
-			t.Errorf("GET without the password: %v, want NOAUTH", err)
+			t.Errorf("GET without the password returned %v, want NOAUTH", err)
 		}
 	}
 	must(t, c.client(f.password).Set(t.Context(), "new", "from VegaDB", 0).Err())
@@ -186,7 +186,7 @@ func TestStartFiles_KeepTheDataOfRedisOrRefuseToStart(t *testing.T) {
 			f.check(t, c)
 			wantValue(t, c.client(f.password), "old", "from Redis")
 			if now, err := os.ReadFile(filepath.Join(volume, "dump.rdb")); string(now) != string(dump) {
-				t.Errorf("dump.rdb has changed (%v), want it left alone", err)
+				t.Errorf("dump.rdb was modified (read error: %v), want it unchanged", err)
 			}
 		})
 	}

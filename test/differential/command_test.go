@@ -19,12 +19,12 @@ import (
 var infoDifferences = []struct{ prefixes, words, why string }{
 	{"slowlog| cluster| asking readonly readwrite swapdb migrate memory|purge", "noscript", "scripts cannot call them"},
 	{"auth hello monitor replconf client|tracking client|caching client|reply acl|load acl|save acl|setuser acl|deluser",
-		"no_multi", "they would have to change the commands after them"},
+		"no_multi", "they would have to affect later commands in the transaction"},
 	{"swapdb migrate function| cluster|countkeysinslot cluster|getkeysinslot cluster|slot-stats",
 		"no_multi", "they cannot be part of a commit"},
 	{"cluster| watch", "loading", "they wait until the data is loaded"},
 	{"acl| client| config| slowlog| latency| monitor lastsave replconf shutdown",
-		"loading", "the commands of administrators wait for the stored users"},
+		"loading", "administrative commands wait until the stored users are loaded"},
 	{"subscribe psubscribe ssubscribe", "denyoom", "buffer-limit bounds subscriptions"},
 	{"restore-asking", "asking", "VegaDB never sends ASK"},
 }
@@ -89,12 +89,14 @@ func TestCommandInfo_IsThatOfRedisForEveryCommand(t *testing.T) {
 		}
 		compared++
 		if !slices.Equal(got, want) {
-			t.Errorf("%s\nVegaDB: %s\nRedis:  %s", name, got, want)
+			t.Errorf("COMMAND INFO %s differs\nVegaDB: %s\nRedis:  %s", name, got, want)
 		}
 	}
 	t.Logf("%d of %d commands and subcommands compared", compared, len(names))
 	if compared < 300 || !slices.Contains(names, "client|list") {
-		t.Error("COMMAND LIST is not complete")
+		t.Errorf("COMMAND LIST is incomplete: compared %d commands, want at least 300, "+
+			"including client|list",
+			compared)
 	}
 }
 
@@ -119,7 +121,8 @@ func TestCommandGetKeysAndFlags_IsThatOfRedis(t *testing.T) {
 			got, _ := values([]byte(vega.Do(request)), 1)
 			if !slices.Equal(slices.DeleteFunc(got, differs), slices.DeleteFunc(wanted, differs)) {
 				reported[name] = true
-				t.Errorf("%.200q\nVegaDB: %.200q\nRedis:  %.200q", step.args, got, wanted)
+				t.Errorf("COMMAND GETKEYSANDFLAGS %.200q differs\nVegaDB: %.200q\nRedis:  %.200q",
+					step.args, got, wanted)
 			}
 		}
 	}

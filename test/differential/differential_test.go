@@ -21,11 +21,13 @@ import (
 )
 
 var (
-	sequences = flag.Int("sequences", 1000, "number of sequences of commands")
-	firstSeed = flag.Uint64("seed", 0, "seed of the first sequence; 0: by the clock")
-	only      = flag.String("section", "", "section of the table from which most commands are drawn; empty: every section in turn")
-	nodes     = flag.Int("nodes", 1, "more than 1: use the client port of a cluster with 12 partitions")
-	server    = flag.String("server", "", "address of the server to compare with Redis; empty: a node of its own")
+	sequences = flag.Int("sequences", 1000, "number of command sequences to run")
+	firstSeed = flag.Uint64("seed", 0, "seed of the first sequence (0 derives it from the clock)")
+	only      = flag.String("section", "", "section of the grammar from which to draw most commands "+
+		"(default: a random section for each sequence)")
+	nodes = flag.Int("nodes", 1, "number of nodes; with more than 1, test the client port of a cluster "+
+		"with 12 partitions")
+	server = flag.String("server", "", "address of the server to compare with Redis (default: start a node)")
 )
 
 // maxDifferences is the number of reported differences after which the test gives up.
@@ -45,17 +47,17 @@ func compareCommands(t *testing.T, c *comparison) {
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano() / 1e6)
 	}
-	t.Logf("%d sequences from seed %d", *sequences, seed)
+	t.Logf("running %d sequences, starting with seed %d", *sequences, seed)
 	commands := 0
 	for range *sequences {
 		steps := g.sequence(seed, *only)
 		commands += len(steps)
 		c.examine(seed, steps)
 		if seed++; len(c.seen) >= atMost {
-			t.Fatalf("%d differences; the rest is not compared", atMost)
+			t.Fatalf("giving up after %d differences", atMost)
 		}
 	}
-	t.Logf("%d commands", commands)
+	t.Logf("compared %d commands", commands)
 }
 
 // Each pipeline concatenates several sequences, so that it spans several bundles (the groups of
@@ -127,7 +129,7 @@ func compareWith(t *testing.T, address string) *comparison {
 		if columns := strings.Split(strings.TrimSpace(line), " ~ "); len(columns) == 4 {
 			c.allowed = append(c.allowed, allowance{whole(columns[0]), whole(columns[1]), whole(columns[2])})
 		} else if line[0] != '#' && line != "\n" {
-			t.Fatalf("not four columns: %s", line)
+			t.Fatalf("line in testdata/differences.txt does not have four columns: %s", line)
 		}
 	}
 	return c
@@ -150,7 +152,7 @@ func whole(pattern string) *regexp.Regexp { return regexp.MustCompile("(?is)^(?:
 func (c *comparison) skipUnknown(g *grammar) {
 	g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return !c.known(f.name) })
 	for name, list := range c.missing {
-		c.t.Logf("skipped: %d commands that %s does not have: %s", len(list), name, strings.Join(list, " "))
+		c.t.Logf("skipped %d commands that %s does not support: %s", len(list), name, strings.Join(list, " "))
 	}
 }
 
@@ -226,9 +228,10 @@ func (c *comparison) report(seed uint64, version int, steps []step, d *differenc
 		fmt.Fprintf(&text, "    %s\n", s)
 	}
 	if d.at < 0 {
-		fmt.Fprintf(&text, "  then, of the data, %s\n", d.command)
+		fmt.Fprintf(&text, "  then, when reading the data back: %s\n", d.command)
 	}
-	c.t.Errorf("seed %d, RESP%d\n%s  Redis  %.600s\n  VegaDB %.600s", seed, version, &text, d.redis, d.vega)
+	c.t.Errorf("replies differ (seed %d, RESP%d)\n%s  Redis  %.600s\n  VegaDB %.600s",
+		seed, version, &text, d.redis, d.vega)
 }
 
 // run clears both servers, executes a sequence, and compares the replies and then the data. It

@@ -107,7 +107,7 @@ func TestFiles_RandomDataMovesByFiles(t *testing.T) {
 				keys += moveByFiles(t, program, old)
 			})
 		}
-		t.Logf("%d keys", keys)
+		t.Logf("compared %d keys", keys)
 	})
 }
 
@@ -165,7 +165,7 @@ func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
 		replies := old.Pipeline(append(commands, []string{"SELECT", "0"},
 			[]string{"EVAL", keepSet, "0", fmt.Sprint(seed, ":")}))
 		if reply := replies[len(replies)-1]; reply != "$-1\r\n" {
-			t.Fatalf("seed %d: %s", seed, reply)
+			t.Fatalf("seed %d: moving the data set to database 9 returned %s, want nil", seed, reply)
 		}
 		if seed == first+setsInAFile/2 {
 			old.Do("FUNCTION", "LOAD", "#!lua name=moved\nredis.register_function('seven', function() return 7 end)")
@@ -182,14 +182,14 @@ func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
 	vega := vegadbtest.Start(t).Addr()
 	appendOnly, err := filepath.Glob(filepath.Join(old.dir, "appendonlydir", "*"))
 	if len(appendOnly) == 0 {
-		t.Fatal("no append-only files:", err)
+		t.Fatal("found no append-only files:", err)
 	}
 	// Pass each file on standard input, so that it can be recognized only by its content.
 	for _, file := range appendOnly {
 		out, err := exec.Command("sh", "-c", `"$0" load --addr "$1" - <"$2"`, clustertest.Client(t), vega,
 			file).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "BGSAVE") || resptest.Dial(t, vega).Do("DBSIZE") != ":0\r\n" {
-			t.Errorf("%s is not refused: %s", file, out)
+			t.Errorf("loading %s printed %s, want an error that suggests BGSAVE and no keys loaded", file, out)
 		}
 	}
 	file := save(t, old.Client)
@@ -198,7 +198,7 @@ func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
 	back := startOld(t, program, dumpFor(t, program, vega), "--sanitize-dump-payload", "yes")
 	compareAll(t, filepath.Base(file)+" and back", vega, back.address)
 	if reply := back.Do("FCALL", "seven", "0"); reply != ":7\r\n" {
-		t.Errorf("the function of %s: %s", filepath.Base(file), reply)
+		t.Errorf("%s: FCALL after the round trip = %s, want 7", filepath.Base(file), reply)
 	}
 	return keys
 }
@@ -213,7 +213,7 @@ func TestFiles_MayHaveValuesOfModules(t *testing.T) {
 		out, _ := exec.Command(clustertest.Client(t), "load", "--addr", vega, "--on-error", "skip",
 			save(t, old.Client)).CombinedOutput()
 		if strings.Contains(string(out), `"vectors"`) != hasModule {
-			t.Errorf("the key of a module must be reported: %s", out)
+			t.Errorf("vega-client load must report the module's key if and only if it exists; it printed: %s", out)
 		}
 		old.Do("DEL", "vectors")
 		compareAll(t, "the other keys", old.address, vega)
@@ -232,7 +232,7 @@ func TestFiles_OfClusterNodesAreRead(t *testing.T) {
 		vega := vegadbtest.Start(t).Addr()
 		vegaClient(t, "load", "--addr", vega, save(t, old.Client))
 		if n := compareAll(t, "a cluster's node", old.address, vega); n != 2 {
-			t.Errorf("%d keys", n)
+			t.Errorf("compared %d keys, want 2", n)
 		}
 	})
 }

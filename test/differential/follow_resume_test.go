@@ -54,7 +54,7 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 				old.Do("SET", "k", value)
 				for end := time.Now().Add(10 * time.Second); !strings.Contains(string(vega.Do("GET", "k")), value); time.Sleep(time.Millisecond) {
 					if time.Now().After(end) {
-						t.Errorf("database 3 has %q, want %q", vega.Do("GET", "k"), value)
+						t.Errorf("GET k in database 3 = %q, want %q", vega.Do("GET", "k"), value)
 						break
 					}
 				}

@@ -76,7 +76,7 @@ func followMovingSlots(t *testing.T, program string) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	running.Go(func() { t.Log("following has ended:", m.Run(ctx, shards)) })
+	running.Go(func() { t.Log("Migration.Run returned:", m.Run(ctx, shards)) })
 	write := func() {
 		for key := range strings.FieldsSeq("a b c d e f") { // the first node owns b and f
 			must(old.RPush(ctx, key, fmt.Sprint(time.Now())).Err())
@@ -88,7 +88,7 @@ func followMovingSlots(t *testing.T, program string) {
 			write()
 		}
 		if err := move(ctx, nodes[0], nodes[1], nodes[0].ClusterKeySlot(ctx, key).Val(), key); err != nil {
-			t.Logf("%s is not moved: %v", key, err) // not supported by older servers
+			t.Logf("cannot move %s: %v", key, err) // not supported by older servers
 			continue
 		}
 		for nodes[1].Exists(ctx, key).Val() == 0 {

@@ -73,7 +73,7 @@ func followGenerated(t *testing.T, program string) {
 	go func() {
 		err := f.Run(ctx)
 		if ctx.Err() == nil {
-			t.Errorf("following has ended: %v", err)
+			t.Errorf("the Follower stopped unexpectedly: %v", err)
 		}
 		ended <- err
 	}()
@@ -82,7 +82,7 @@ func followGenerated(t *testing.T, program string) {
 		run(1)
 	}
 	old.Pipeline([][]string{{"XADD", "jobs", "1-1", "a", "b"}, {"XGROUP", "CREATE", "jobs", "g", "0"}, {"XREADGROUP", "GROUP", "g", "c", "STREAMS", "jobs", ">"}})
-	compareAll(t, "a group that has read", source.Address, target.Address)
+	compareAll(t, "after XREADGROUP", source.Address, target.Address)
 	r := rand.New(rand.NewPCG(seed, 1))
 	for n := 0; n < *sequences; n += 50 {
 		run(50)

@@ -123,7 +123,7 @@ func (p *parser) alternatives(closing string) [][]node {
 		}
 	}
 	if closing != "" {
-		p.t.Fatalf("%s: no %s", p.line, closing)
+		p.t.Fatalf("%s: missing %s", p.line, closing)
 	}
 	return list
 }

@@ -73,15 +73,15 @@ func leadGenerated(t *testing.T, program string) {
 	vega.Do("FUNCTION", "LOAD", "#!lua name=led\nredis.register_function{function_name='seven', callback=function() return 7 end, flags={'no-writes'}}")
 	_, from, _ := net.SplitHostPort(l.Addr().String())
 	if reply := old.Do("REPLICAOF", "127.0.0.1", from); reply != "+OK\r\n" {
-		t.Fatal(reply)
+		t.Fatalf("REPLICAOF = %q, want OK", reply)
 	}
 	for begin := time.Now(); !strings.Contains(old.Do("INFO", "replication"), "master_link_status:up"); run(1) {
 		if time.Since(begin) > time.Minute {
-			t.Fatal("the replica gets no data")
+			t.Fatal("the replica's link is still down after a minute")
 		}
 	}
 	if reply := old.Do("FCALL_RO", "seven", "0"); reply != ":7\r\n" {
-		t.Errorf("the function of VegaDB: %s", reply)
+		t.Errorf("FCALL_RO of VegaDB's function on the replica = %s, want 7", reply)
 	}
 	for n := 0; n < *sequences; n += 50 {
 		run(50)

@@ -21,8 +21,9 @@ import (
 )
 
 var (
-	moveKeys = flag.Int("keys", 20_000, "number of keys that move from each old server to VegaDB and back")
-	moveFrom = flag.String("from", "", "address of a running server whose data moves, instead of generated keys; its program must be the only one in MIGRATE_SERVERS")
+	moveKeys = flag.Int("keys", 20_000, "number of keys to move from each old server to VegaDB and back")
+	moveFrom = flag.String("from", "", "address of a running server whose data is moved instead of "+
+		"generated keys; its binary must be the only one in MIGRATE_SERVERS")
 
 	//go:embed testdata/fill.lua
 	fillScript string
@@ -51,7 +52,7 @@ func moveAll(t *testing.T, program string) {
 		const step = 5000 // small enough that each script finishes before the reply timeout
 		for old, n := resptest.Dial(t, from), 0; n < *moveKeys; n += step {
 			if reply := old.Do("EVAL", fillScript, "0", strconv.Itoa(n), strconv.Itoa(min(n+step, *moveKeys)-1)); reply != "$-1\r\n" {
-				t.Fatal(reply)
+				t.Fatalf("the fill script returned %q, want nil", reply)
 			}
 		}
 		done("%d keys created", *moveKeys)
@@ -70,7 +71,7 @@ func moveAll(t *testing.T, program string) {
 	if got := resptest.Dial(t, node.Addr()).Do("DBSIZE"); got != size {
 		t.Errorf("VegaDB has %s keys, want %s", strings.TrimSpace(got), strings.TrimSpace(size))
 	}
-	done("VegaDB started on it")
+	done("imported by VegaDB")
 
 	dir := dumpFor(t, program, node.Addr())
 	done("dumped by VegaDB")
@@ -83,7 +84,7 @@ func moveAll(t *testing.T, program string) {
 	loaded := back.Do("DBSIZE")
 	done("loaded by a new server")
 
-	done("%d keys compared", compareAll(t, "there and back", from, back.address))
+	done("%d keys compared", compareAll(t, "after the round trip", from, back.address))
 	if loaded != size {
 		t.Errorf("the new server has %s keys, want %s", strings.TrimSpace(loaded), strings.TrimSpace(size))
 	}
@@ -99,7 +100,7 @@ func free(t *testing.T, path string) {
 // save makes a server write a snapshot, and returns the snapshot's path.
 func save(t *testing.T, server *resptest.Client) string {
 	if reply := server.Do("BGSAVE"); !strings.HasPrefix(reply, "+") {
-		t.Fatal(reply)
+		t.Fatalf("BGSAVE = %q, want success", reply)
 	}
 	info := ""
 	for !strings.Contains(info, "rdb_bgsave_in_progress:0") {
@@ -107,7 +108,7 @@ func save(t *testing.T, server *resptest.Client) string {
 		info = server.Do("INFO", "persistence")
 	}
 	if !strings.Contains(info, "rdb_last_bgsave_status:ok") {
-		t.Fatalf("the server could not save: is the disk full? %s", info)
+		t.Fatalf("BGSAVE failed (is the disk full?): %s", info)
 	}
 	setting := func(name string) string { return resptest.Strings(server.Do("CONFIG GET", name))[1] }
 	return filepath.Join(setting("dir"), setting("dbfilename"))

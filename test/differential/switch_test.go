@@ -97,7 +97,7 @@ var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 			bus, _, _ = strings.Cut(bus, " ")
 			bus, _, _ = strings.Cut(bus, ",")
 			if reply := nodes[0].Do("CLUSTER", "MEET", "127.0.0.1", ports[i+1], bus); !strings.HasPrefix(reply, "+OK") {
-				t.Fatal(reply)
+				t.Fatalf("CLUSTER MEET = %q, want OK", reply)
 			}
 		}
 		for _, n := range nodes {
@@ -197,7 +197,7 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 	}
 	for begin := time.Now(); len(vega.Keys(ctx, "vegadb:follow:*").Val()) < states; time.Sleep(50 * time.Millisecond) {
 		if time.Since(begin) > time.Minute {
-			t.Fatalf("nothing was copied: %s", following.String())
+			t.Fatalf("the initial copy did not finish within a minute: %s", following.String())
 		}
 	}
 	time.Sleep(2 * time.Second) // let the follower replicate some writes
@@ -211,7 +211,7 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 	until.Close()
 	all := []written{<-counted, {}}
 	if err := js.Wait(); err != nil {
-		t.Fatalf("ioredis: %v: %s", err, errs.String())
+		t.Fatalf("the ioredis writer failed: %v: %s", err, errs.String())
 	}
 	if err := json.Unmarshal(out.Bytes(), &all[1]); err != nil {
 		t.Fatal(err)
@@ -228,7 +228,8 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 		w := all[i]
 		t.Logf("%s: %d increments, the switch took %d ms", prefix, w.Written, w.Gap)
 		if sum != w.Written || !w.Moved || w.Gap >= 1000 {
-			t.Errorf("%s: VegaDB has %d increments, want %+v", prefix, sum, w)
+			t.Errorf("%s: the counters add up to %d and the writer reported %+v; want equal counts and a "+
+				"switch within 1000 ms", prefix, sum, w)
 		}
 	}
 }
@@ -267,7 +268,7 @@ func increment(t *testing.T, old, next goredis.UniversalClient, stop *atomic.Boo
 					client = next
 					w.Moved = true
 				default:
-					t.Errorf("go-redis: %v", err)
+					t.Errorf("INCR with go-redis failed: %v", err)
 					stop.Store(true)
 				}
 				mu.Unlock()

@@ -40,7 +40,7 @@ func startSharded(t *testing.T, nodes int, options ...func(*vegadb.Config)) *sha
 	const partitions = 6
 	cluster := vegadbtest.StartCluster(t, nodes, append(options, func(c *vegadb.Config) { c.Partitions, c.Replicas = partitions, 1 })...)
 	for _, node := range cluster.Nodes() {
-		suite.Eventually(t, "the node has dropped the partitions of others", func() bool {
+		suite.Eventually(t, "the node holds only its own partitions", func() bool {
 			return nodes == 1 || hasOnlyItsShare(node, partitions/nodes)
 		})
 	}
@@ -91,7 +91,7 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 			want, wantErr := one.Do(ctx, args...).Result()
 			got, gotErr := c.proxy.Do(ctx, args...).Result()
 			if !reflect.DeepEqual(got, want) || fmt.Sprint(gotErr) != fmt.Sprint(wantErr) {
-				t.Fatalf("%.60q: got %.2000s, %v; one node: %.2000s, %v", args, fmt.Sprint(got), gotErr, fmt.Sprint(want), wantErr)
+				t.Fatalf("%.60q = %.2000s, %v; want %.2000s, %v", args, fmt.Sprint(got), gotErr, fmt.Sprint(want), wantErr)
 			}
 			return got
 		}
@@ -109,7 +109,7 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 			own := []string{tag + "list", tag + "zset", tag + "hash", tag + "set", tag + "text"}
 			for from := 0; from < 2500; from += 500 {
 				if both("EVAL", fill, 5, own[0], own[1], own[2], own[3], own[4], from) != int64(900003) {
-					t.Fatal("the keys were not filled")
+					t.Fatal("the fill script did not return the expected length 900003")
 				}
 			}
 			keys = append(keys, own...)
@@ -184,11 +184,11 @@ func TestAcrossPartitions_SPopAfterRenameRemovesTheMembersThatItReturns(t *testi
 		const move = `redis.call('RENAME', KEYS[1], KEYS[2]) return redis.call('SPOP', KEYS[2], 20)`
 		popped, err := c.proxy.Eval(ctx, move, []string{from, to}).StringSlice()
 		if err != nil || len(popped) != 20 {
-			t.Fatalf("the script popped %v with the error %v, want 20 members", popped, err)
+			t.Fatalf("the script returned %v, %v; want 20 members", popped, err)
 		}
 		for _, member := range popped {
 			if c.proxy.SIsMember(ctx, to, member).Val() {
-				t.Errorf("%s was popped, and is still a member", member)
+				t.Errorf("%s was popped but is still a member", member)
 			}
 		}
 	})
@@ -226,7 +226,7 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 						t.Logf("%q: %v", args, err)
 					}
 					if err == nil || !name.MatchString(err.Error()) {
-						t.Errorf("%q returned %v, want an error that names the limit", args, err)
+						t.Errorf("%q returned %v, want CLUSTERDOWN naming the leaderless partition", args, err)
 					}
 				})
 			}
@@ -239,7 +239,7 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 		}
 		refused.Wait()
 		if n, err := c.proxy.Exists(ctx, here+"2").Result(); n != 0 || err != nil {
-			t.Fatalf("a part of the refused request was written: %d, %v", n, err)
+			t.Fatalf("EXISTS after the rejected MSET = %d, %v; want 0", n, err)
 		}
 	})
 }
@@ -264,15 +264,15 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 			} {
 				err := c.proxy.Do(ctx, args...).Err()
 				if err == nil || !strings.HasPrefix(err.Error(), "ERR a value is too large to change its partition") {
-					t.Errorf("%q returned %v, want an error that the value is too large to change its partition",
+					t.Errorf("%q returned %v, want an error that the value is too large to move between partitions",
 						args, err)
 				}
 				if n, err := c.proxy.Exists(ctx, to, to+"2").Result(); n != 0 || err != nil {
-					t.Fatalf("%q has written %d keys: %v", args, n, err)
+					t.Fatalf("after the rejected %q, EXISTS = %d, %v; want 0", args, n, err)
 				}
 			}
 			if err := c.proxy.Rename(ctx, large, large+"2").Err(); err != nil {
-				t.Errorf("within the partition: %v", err)
+				t.Errorf("RENAME within the partition failed: %v", err)
 			}
 		}
 	})
@@ -316,11 +316,12 @@ func TestAcrossPartitions_AnEndlessScriptDelaysOnlyItsKeys(t *testing.T) {
 				break // the script was still running during the last MSET
 			}
 			if len(ended) > 0 {
-				t.Fatalf("the other requests have waited for the end of the script: %v", <-ended)
+				t.Fatalf("the script finished before it was killed, so it must have blocked the "+
+					"other requests: %v", <-ended)
 			}
 		}
 		if err := <-ended; err == nil || c.proxy.Exists(ctx, c.tag(0)+"a", c.tag(1)+"a").Val() != 0 {
-			t.Errorf("the killed script has written: %v", err)
+			t.Errorf("the killed script returned %v, want an error and no keys written", err)
 		}
 	})
 }
@@ -353,7 +354,7 @@ func TestAcrossPartitions_WritesToAnUndeclaredKeyStarveNoSlowScript(t *testing.T
 		stop.Store(true)
 		writers.Wait()
 		if n, _ := c.proxy.Get(ctx, hot).Int64(); n != 3_000_000+added.Load() {
-			t.Errorf("the counter is %d after 3 scripts and %d increments", n, added.Load())
+			t.Errorf("counter = %d, want 3,000,000 from the scripts plus %d increments", n, added.Load())
 		}
 	})
 }

@@ -70,12 +70,13 @@ func TestReadAcross_NeitherRetriesNorBlocksWritersOfOneBusyPartition(t *testing.
 					// The limit allows for two attempts. Each attempt needs at most one round trip
 					// to fetch the keys and three to confirm them, and a router adds one more.
 					if got := z.measure(server, []string{read}); got > 9 {
-						t.Errorf("%s at %s took %d round trips beside %s, want at most two attempts", read, server, got, write)
+						t.Errorf("%s at %s took %d round trips during concurrent %s, want at most 9 (two attempts)",
+							read, server, got, write)
 					}
 				}
 			}
 			if got := tripsIn(stop()); got > 2 {
-				t.Errorf("%s took %d round trips beside readers, want at most 2", write, got)
+				t.Errorf("%s took %d round trips with concurrent readers, want at most 2", write, got)
 			}
 		}
 	})
@@ -92,7 +93,7 @@ func TestReadAcross_NeedsNoReservationIfOneNodeLeadsAllBusyPartitions(t *testing
 			}
 		}
 		if got := tripsIn(stop()); got > 1 {
-			t.Errorf("INCR took %d round trips beside readers, want 1", got)
+			t.Errorf("INCR took %d round trips with concurrent readers, want 1", got)
 		}
 	})
 }

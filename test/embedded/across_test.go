@@ -128,7 +128,7 @@ func TestPartitions_DoNotShowAtTheClientPort(t *testing.T) {
 			bubble.Step(t, fmt.Sprint(nodes, " nodes/Go client"), func(t *testing.T) {
 				testGoClientAcross(newSpread(t, cluster, cluster.Addrs()[0]))
 			})
-			bubble.Step(t, fmt.Sprint(nodes, " nodes/Go client at a router"), func(t *testing.T) {
+			bubble.Step(t, fmt.Sprint(nodes, " nodes/Go client through a router"), func(t *testing.T) {
 				testGoClientAcross(newSpread(t, cluster, router))
 			})
 		}
@@ -208,7 +208,7 @@ func testScriptOrderAcross(s *spread) {
 	s.c.SendAll(lines...)
 	for i := range lines {
 		if got := resptest.Words(s.c.Receive()); got != strconv.Itoa(i+1) {
-			s.Fatalf("script %d: %s", i, got)
+			s.Fatalf("script %d returned %s, want its position in the pipeline, counting from 1", i, got)
 		}
 	}
 	s.expect(s.other, "GET $b", "4")
@@ -278,7 +278,7 @@ func testTrackingAcross(s *spread) {
 	suite.EventuallySucceeds(s.T, func() error {
 		s.c.Words("PING")
 		if !slices.Contains(s.c.Pushes, s.with("invalidate $b")) && !slices.Contains(s.c.Pushes, "invalidate nil") {
-			return fmt.Errorf("pushes: %q", s.c.Pushes)
+			return fmt.Errorf("pushes = %q, want an invalidation", s.c.Pushes)
 		}
 		return nil
 	})
@@ -296,7 +296,7 @@ func testAtomicReadsAcross(s *spread) {
 	for last := ""; last != strconv.Itoa(writes); {
 		values := strings.Fields(s.c.Words(s.with("MGET $a $b $d")))
 		if last = values[0]; len(values) != 3 || len(slices.Compact(slices.Clone(values))) != 1 {
-			s.Fatalf("MGET: %q", values)
+			s.Fatalf("MGET = %q, want three equal values", values)
 		}
 	}
 }
@@ -316,7 +316,7 @@ func testGoClientAcross(s *spread) {
 		return func(want string) {
 			s.Helper()
 			if fmt.Sprint(got) != want || err != nil {
-				s.Fatalf("%v, %v, want %s", got, err, want)
+				s.Fatalf("got %v, %v; want %s", got, err, want)
 			}
 		}
 	}
@@ -371,7 +371,7 @@ func TestBLPop_IsServedAfterASplitHasSeparatedItsKeys(t *testing.T) {
 
 		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 		if reply, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":0,"force":true}`)); err != nil {
-			t.Fatalf("split: %s %v", reply, err)
+			t.Fatalf("split returned %s, %v; want success", reply, err)
 		}
 		awaitPartitions(t, admin, 2)
 		other.WantWords("1", "RPUSH {a}1 x")

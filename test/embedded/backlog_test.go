@@ -116,7 +116,7 @@ func TestBacklog_CommandsWaitForAScriptThatHasReservedTheirKey(t *testing.T) {
 			resptest.Check(t, awaitReply(bulk), 1)
 			for i, other := range waiting {
 				if reply := awaitReply(other); strings.HasPrefix(reply, "-") {
-					t.Errorf("command %d on %s has failed: %s", i, queue, reply)
+					t.Errorf("command %d on %s failed: %s", i, queue, reply)
 				}
 			}
 		})

@@ -157,11 +157,12 @@ func TestClientTracking_NoCacheKeepsAnOldValueAfterAFault(t *testing.T) {
 					c.hits = 0
 					for i := range keys {
 						if got := c.get(fmt.Sprint("key", i)); got != want {
-							return fmt.Errorf("cache %d has %q for key%d, want %q", n, got, i, want)
+							return fmt.Errorf("cache %d returned %q for key%d, want %q", n, got, i, want)
 						}
 					}
 					if c.hits < keys {
-						return fmt.Errorf("after %s, cache %d keeps %d of %d keys", fault.name, n, c.hits, keys)
+						return fmt.Errorf("after %s, cache %d had hits for only %d of %d keys",
+							fault.name, n, c.hits, keys)
 					}
 					return nil
 				})

@@ -33,7 +33,7 @@ var cachingCases = map[string]cachingCase{
 		writer.WantWords("OK", "SET {a}last 1")
 		c.WantMessages("invalidate {a}changed", "invalidate {a}last")
 	},
-	"keys of all partitions": func(t *testing.T, addr string, writer *resptest.Client) {
+	"keys in all partitions": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
 		for i := range 16 {
 			key := fmt.Sprint("spread", i)
@@ -42,12 +42,12 @@ var cachingCases = map[string]cachingCase{
 			c.WantMessages("invalidate " + key)
 		}
 	},
-	"the reply to an own write comes first": func(t *testing.T, addr string, _ *resptest.Client) {
+	"a write's reply precedes its invalidation": func(t *testing.T, addr string, _ *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
 		c.WantWords("nil", "GET own")
 		c.WantWords("OK", "SET own 1")
 		if len(c.Pushes) > 0 {
-			t.Errorf("%q before the reply", c.Pushes)
+			t.Errorf("received %q before the reply, want no invalidation", c.Pushes)
 		}
 		c.WantMessages("invalidate own")
 	},
@@ -95,7 +95,7 @@ var cachingCases = map[string]cachingCase{
 		writer.WantWords("OK", "SET {bn}last 1")
 		c.WantMessages("invalidate {bn}last")
 	},
-	"REDIRECT to a RESP2 client, which then leaves": func(t *testing.T, addr string, writer *resptest.Client) {
+	"REDIRECT to a RESP2 client that later disconnects": func(t *testing.T, addr string, writer *resptest.Client) {
 		listener := resptest.Dial(t, addr)
 		id := listener.Words("CLIENT ID")
 		listener.WantWords("subscribe __redis__:invalidate 1", "SUBSCRIBE __redis__:invalidate")
@@ -111,7 +111,7 @@ var cachingCases = map[string]cachingCase{
 		writer.WantWords("OK", "SET {r}2 1")
 		c.WantMessages("tracking-redir-broken " + id)
 	},
-	"new options keep the keys": func(t *testing.T, addr string, writer *resptest.Client) {
+	"changing options keeps the tracked keys": func(t *testing.T, addr string, writer *resptest.Client) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
 		c.WantWords("nil", "GET before")
 		c.WantWords("OK", "CLIENT TRACKING ON NOLOOP")
@@ -196,7 +196,7 @@ func TestSwapDB_InvalidatesAllKeys(t *testing.T) {
 		c.WantWords("nil", "GET k")
 		dialRESP3(t, node.Addr(), "SWAPDB 0 1")
 		if before := c.Until("invalidate nil"); slices.Contains(before, "invalidate k") {
-			t.Errorf("%q, although k itself has not changed", before)
+			t.Errorf("received %q, want no invalidation of k itself", before)
 		}
 	}
 }
@@ -239,7 +239,8 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 					got := c.Until("end")
 					own := named("invalidate @k")
 					if at := slices.Index(got, own); want > 0 && (at < 1 || at != len(got)-3) {
-						t.Errorf("%s, mode %q: %q", write, mode, got)
+						t.Errorf("%s, mode %q: received %q, want the invalidation between the write's "+
+							"reply and the next reply", write, mode, got)
 					}
 					c.Words(named("EXISTS @k"))
 					// Let the change itself arrive, in case it causes a second invalidation.
@@ -247,7 +248,7 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 					c.Words("PING")
 					got = append(got, c.Pushes...)
 					if n := strings.Count(strings.Join(got, "\n"), "invalidate"); n != want {
-						t.Errorf("%s, mode %q: %d invalidations in %q", write, mode, n, got)
+						t.Errorf("%s, mode %q: %d invalidations in %q, want %d", write, mode, n, got, want)
 					}
 					c.Close()
 				}

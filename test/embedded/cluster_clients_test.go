@@ -34,7 +34,7 @@ func moveLeaders(t *testing.T, cluster *vegadb.DevCluster, choose func(leader in
 				return nil
 			}
 			_, err := db.Admin(t.Context(), request.Append(nil))
-			return fmt.Errorf("partition %d has its old leader (%v)", p.Number, err)
+			return fmt.Errorf("partition %d still has its old leader (transfer error: %v)", p.Number, err)
 		})
 	}
 }
@@ -67,10 +67,10 @@ func testFindsTheLeaders(t *testing.T, cluster *vegadb.DevCluster, set func(key,
 			key := fmt.Sprint("key-", i)
 			value := fmt.Sprint(name, "-", i)
 			if err := set(key, value); err != nil {
-				t.Fatalf("%s: SET: %v", name, err)
+				t.Fatalf("%s: SET failed: %v", name, err)
 			}
 			if got, err := get(key); err != nil || got != value {
-				t.Fatalf("%s: GET %s: %q, %v", name, key, got, err)
+				t.Fatalf("%s: GET %s = %q, %v; want %q", name, key, got, err, value)
 			}
 		}
 		for _, n := range cluster.Nodes() {
@@ -80,11 +80,11 @@ func testFindsTheLeaders(t *testing.T, cluster *vegadb.DevCluster, set func(key,
 		return redirected
 	}
 	if n := round("at first"); n > 0 {
-		t.Errorf("%d commands met the wrong node, with a topology that has not changed", n)
+		t.Errorf("%d commands were redirected although the topology has not changed, want 0", n)
 	}
 	moveLeaders(t, cluster, func(leader int) int { return (leader + 1) % 3 })
 	if round("when leaders have moved") == 0 {
-		t.Error("no command met the wrong node when leaders had moved")
+		t.Error("no command was redirected after the leaders moved, want at least one")
 	}
 	round("some time later") // clients refresh the topology on their own schedule
 }
@@ -121,16 +121,16 @@ func TestClusterClients_ReadClusterReplies(t *testing.T) {
 			return len(s.Slots) == 1 && len(s.Nodes) == 1 && s.Nodes[0].Role == "master" && s.Nodes[0].ID == ids[0]
 		}
 		if err != nil || len(shards) != 3 || !slices.ContainsFunc(shards, isFirst) {
-			t.Errorf("CLUSTER SHARDS: %+v, %v", shards, err)
+			t.Errorf("CLUSTER SHARDS = %+v, %v; want 3 shards, one with the first node as its master", shards, err)
 		}
 		if links, err := c.ClusterLinks(ctx).Result(); err != nil || len(links) != 2 || !slices.Contains(ids[1:], links[0].Node) {
-			t.Errorf("CLUSTER LINKS: %+v, %v", links, err)
+			t.Errorf("CLUSTER LINKS = %+v, %v; want links to the two other nodes", links, err)
 		}
 		if id, err := c.ClusterMyShardID(ctx).Result(); err != nil || id != ids[0] {
-			t.Errorf("CLUSTER MYSHARDID: %q, %v", id, err)
+			t.Errorf("CLUSTER MYSHARDID = %q, %v; want %q", id, err, ids[0])
 		}
 		if n, err := c.ClusterKeySlot(ctx, "foo").Result(); err != nil || n != 12182 {
-			t.Errorf("CLUSTER KEYSLOT: %d, %v", n, err)
+			t.Errorf("CLUSTER KEYSLOT foo = %d, %v; want 12182", n, err)
 		}
 	})
 }
@@ -159,7 +159,7 @@ func TestClusterClients_ScanEveryKey(t *testing.T) {
 					found[key] = true
 				}
 				if it.Err() != nil || len(found) != keys {
-					t.Fatalf("go-redis %s found %d of %d keys, %v", name, len(found), keys, it.Err())
+					t.Fatalf("go-redis %s found %d of %d keys (error: %v)", name, len(found), keys, it.Err())
 				}
 			}
 		}
@@ -192,7 +192,7 @@ func TestClusterClients_MayReadFromReplicas(t *testing.T) {
 			}
 		}
 		if serving < 2 {
-			t.Errorf("%d nodes served reads", serving)
+			t.Errorf("%d nodes served reads, want at least 2", serving)
 		}
 	})
 }

@@ -31,7 +31,7 @@ func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 		for _, node := range c.Nodes() {
 			for deadline := time.Now().Add(30 * time.Second); node.Facts().Node.Keys < 1; time.Sleep(10 * time.Millisecond) {
 				if time.Now().After(deadline) {
-					t.Fatal("a replica does not get the entry")
+					t.Fatal("a replica did not receive the key within 30s")
 				}
 			}
 		}
@@ -55,7 +55,7 @@ func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 		}
 		if told != "" {
-			t.Error(told)
+			t.Errorf("the statistics are still wrong after 30s: %s", told)
 		}
 	})
 }
@@ -69,7 +69,7 @@ func missingInInfo(info string) string {
 		"raft_laggards:", "cluster_detached:\r\n",
 	} {
 		if !strings.Contains(info, want) {
-			return fmt.Sprintf("INFO lacks %s:\n%s", want, info)
+			return fmt.Sprintf("INFO does not contain %s:\n%s", want, info)
 		}
 	}
 	return ""

@@ -63,7 +63,7 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 			{[]any{"TYPE", "set", "COUNT", 1000}, 1}, {[]any{"SLOT", 1, "MATCH", "{a}*"}, 0},
 		} {
 			if found := clusterScan(t, c, nothing, test.options...); len(found) != test.want {
-				t.Errorf("%v: %d keys, want %d", test.options, len(found), test.want)
+				t.Errorf("CLUSTERSCAN %v found %d keys, want %d", test.options, len(found), test.want)
 			}
 		}
 		if err := c.Do(t.Context(), "CLUSTERSCAN", "0-{a}-x").Err(); err == nil || err.Error() != "ERR Invalid cursor" {
@@ -85,7 +85,7 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 				for _, slot := range stats {
 					n := slot.([]any)[1].(map[any]any)["key-count"].(int64)
 					if n > last {
-						t.Fatalf("%v after a slot with %d keys", slot, last)
+						t.Fatalf("SLOT-STATS lists %v after a slot with %d keys, want descending order", slot, last)
 					}
 					counted += n
 					slots++
@@ -94,7 +94,8 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 			}
 		}
 		if counted != keys || slots != 16384 {
-			t.Errorf("SLOT-STATS of all nodes has %d keys in %d slots", counted, slots)
+			t.Errorf("SLOT-STATS across all nodes reports %d keys in %d slots, want %d in 16384",
+				counted, slots, keys)
 		}
 
 		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
@@ -108,7 +109,7 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 			awaitPartitions(t, admin, 4)
 		}
 		if found := clusterScan(t, c, split); len(found) != keys {
-			t.Errorf("%d of %d keys", len(found), keys)
+			t.Errorf("CLUSTERSCAN during a split found %d keys, want %d", len(found), keys)
 		}
 	})
 }

@@ -38,7 +38,7 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 		expectError := func(got, want string) {
 			t.Helper()
 			if !strings.Contains(got, want) {
-				t.Errorf("%s, want an error with %q", got, want)
+				t.Errorf("got %s, want an error containing %q", got, want)
 			}
 		}
 		expectError(proxy.Words("CONFIG SET eviction allkeys-lfu maxmemory-policy allkeys-lru"), "duplicate parameter")
@@ -90,7 +90,7 @@ func TestConfigSet_GivesRequirePassToAllNodes(t *testing.T) {
 		for _, addr := range []string{nodes[0].RedisClusterAddr(), nodes[0].Addr()} {
 			got := newRetrier(t, addr).send(1, "CONFIG", "SET", "requirepass", "native")
 			if !strings.Contains(got, "can only be set by a Redis client") {
-				t.Errorf("a native client got %s", got)
+				t.Errorf("CONFIG SET requirepass from a native client = %s, want an error", got)
 			}
 		}
 		proxy := dialRESP3(t, nodes[0].Addr())

@@ -45,7 +45,7 @@ func until[T any](b *browser, path string, done func(reply T) bool) T {
 			return reply
 		}
 		if time.Since(begin) > time.Minute {
-			b.t.Fatalf("%s still answers %s", path, text)
+			b.t.Fatalf("timed out polling %s; last response: %s", path, text)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestConsole_ReportsOfAllNodesCountEachCallOfAClientOnce(t *testing.T) {
 		}
 		b.want(200, "POST", "/console/keys", `{}`)
 		if port.Incr(t.Context(), "k1").Err() == nil {
-			t.Fatal("INCR of a text succeeds")
+			t.Fatal("INCR on a non-numeric value succeeded, want an error")
 		}
 		done := time.Now().UnixMilli() + 1
 		live := until(b, "/console/live", func(live console.Live) bool {
@@ -100,11 +100,12 @@ func TestConsole_ReportsOfAllNodesCountEachCallOfAClientOnce(t *testing.T) {
 			last := r.Samples[len(r.Samples)-1]
 			connections += last.Connections["resp"] + last.Connections["native"]
 			if last.FreeDisk == nil || *last.FreeDisk == 0 {
-				t.Errorf("no free disk in %+v", last)
+				t.Errorf("sample %+v reports no free disk space", last)
 			}
 		}
 		if got := fmt.Sprint(calls); got != "map[flushall:1/0 incr:1/1 set:20/0]" || flushes != 1 || connections != 1 {
-			t.Errorf("calls/errors %s, %d events of the flush, %d connections", got, flushes, connections)
+			t.Errorf("calls/errors = %s, with %d flush events and %d connections; want flushall:1/0 "+
+				"incr:1/1 set:20/0, 1 and 1", got, flushes, connections)
 		}
 	})
 }
@@ -117,7 +118,7 @@ func TestConsole_OnlyAdministratorsSeeWhoHasSentACommand(t *testing.T) {
 		events := live.Reports[live.Facts.Node.NodeID].Events
 		i := slices.IndexFunc(events, func(e metrics.Event) bool { return e.Text == "config|set" })
 		if i < 0 || fmt.Sprintf("%s %s %t", events[i].Subject, events[i].User, events[i].Remote != "") != want {
-			t.Errorf("%s sees %+v", user, events)
+			t.Errorf("%s sees the events %+v, want a config|set event with %q", user, events, want)
 		}
 	}
 }
@@ -180,7 +181,7 @@ func TestConsole_SlowCommandsThatAreAnsweredAtOnceHaveTheirKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := fmt.Sprint(b.slowKeys("native.PUT"), b.slowKeys("native.GET")); got != "[b a] [a]" {
-		t.Error(got)
+		t.Errorf("keys of the slow PUTs and GETs = %s, want [b a] [a]", got)
 	}
 }
 
@@ -212,7 +213,7 @@ func TestConsole_IsServedOverHTTPSWithoutAClientCertificate(t *testing.T) {
 		}
 		answer.Body.Close()
 		if answer.StatusCode != want {
-			t.Errorf("%s: %d, want %d", start, answer.StatusCode, want)
+			t.Errorf("GET with the URL prefix %s: status %d, want %d", start, answer.StatusCode, want)
 		}
 	}
 }
@@ -236,12 +237,12 @@ func TestConsole_ShowsErrorMessagesOnlyToAdministrators(t *testing.T) {
 		`"scard","text":"WRONGTYPE Op`, `"text":"NOT_INTEGER`,
 	} {
 		if !strings.Contains(live, want) {
-			t.Errorf("the administrator's report lacks %s", want)
+			t.Errorf("the administrator's report does not contain %s", want)
 		}
 	}
 	live = b.as("shop").want(http.StatusOK, "GET", "/console/live", "")
 	if strings.Contains(live, "ERR secret") || !strings.Contains(live, `"eval","text":"ERR"`) {
-		t.Errorf("the report of a restricted user is %s, want only the codes of errors", live)
+		t.Errorf("a restricted user's report is %s, want error codes without messages", live)
 	}
 	if got, want := b.run("SET k v"), "vega-client --addr "+b.node.Addr()+" config set console write"; !strings.Contains(got, want) {
 		t.Errorf("SET in a read-only console returned %q, want the advice %q", got, want)

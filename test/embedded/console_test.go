@@ -115,7 +115,7 @@ func (b *browser) run(line string) string {
 	code, text := b.send("POST", "/console/command", string(body))
 	var reply struct{ Text string }
 	if err := json.Unmarshal([]byte(text), &reply); err != nil || code != 200 {
-		b.t.Fatalf("the console answered %s with %d %s, want 200 and JSON", line, code, text)
+		b.t.Fatalf("running %s returned %d %s, want 200 and JSON", line, code, text)
 	}
 	return reply.Text
 }
@@ -134,7 +134,7 @@ func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 	page := b.want(200, "GET", "/", "")
 	for _, bad := range []string{"http://", "https://", "//cdn", "onclick", "style="} {
 		if strings.Contains(strings.ReplaceAll(page, "http://www.w3.org/2000/svg", ""), bad) {
-			t.Errorf("the page contains %q", bad)
+			t.Errorf("the page contains %q, want no external or inline resources", bad)
 		}
 	}
 	for _, file := range []string{"theme.css", "style.css", "main.js", "dom.js", "chart.js"} {
@@ -148,7 +148,7 @@ func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 	}
 	answer.Body.Close()
 	if policy := answer.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
-		t.Errorf("Content-Security-Policy: %s", policy)
+		t.Errorf("Content-Security-Policy = %s, want default-src 'none' and nothing unsafe", policy)
 	}
 }
 
@@ -185,7 +185,7 @@ func TestConsole_CommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
 	} {
 		t.Run(c.access+" "+c.user+" "+c.line, func(t *testing.T) {
 			if got := startConsole(t, c.access).as(c.user).run(c.line); !strings.HasPrefix(got, c.want) {
-				t.Errorf("%q, want %q", got, c.want)
+				t.Errorf("reply = %q, want prefix %q", got, c.want)
 			}
 		})
 	}
@@ -194,7 +194,7 @@ func TestConsole_CommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
 func TestConsole_OnlyTheClientPortCanAllowWrites(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	if got := b.run("CONFIG SET console write"); !strings.Contains(got, "only reads") {
-		t.Fatalf("the console allows itself to write: %s", got)
+		t.Fatalf("CONFIG SET console write in a read-only console = %s, want an error", got)
 	}
 	port := openRedis(t, &redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann"})
 	defer port.Close()
@@ -217,7 +217,7 @@ func TestConsole_RequestsOfOtherPagesAreRefused(t *testing.T) {
 	b.want(415, "POST", "/console/command", set, "Content-Type", "text/plain")
 	b.want(404, "GET", "/console/command", "")
 	if got := b.run("GET k"); got != "(nil)" {
-		t.Errorf("a refused request has written %s", got)
+		t.Errorf("GET k = %s after the rejected requests, want (nil)", got)
 	}
 	b.want(200, "POST", "/console/command", set, "Origin", "http://"+b.node.AdminAddr(), "Sec-Fetch-Site", "same-origin")
 }
@@ -249,7 +249,7 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 		for cursor != "0" {
 			var keys []console.Key
 			if keys, cursor = find(b, pattern, cursor); len(keys) > 200 {
-				t.Fatalf("%d keys at once", len(keys))
+				t.Fatalf("a page contains %d keys, want at most 200", len(keys))
 			}
 			for _, k := range keys {
 				found[string(k.Key)] = k
@@ -268,10 +268,10 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 		t.Errorf("the keys o*:1? are %+v, want ten", some)
 	}
 	if every := all(b, ""); len(every) != 303 {
-		t.Errorf("%d keys", len(every))
+		t.Errorf("an empty pattern found %d keys, want 303", len(every))
 	}
 	if own := all(b.as("shop"), ""); len(own) != 2 {
-		t.Errorf("a user with prefixes sees %+v", own)
+		t.Errorf("the user restricted to shop:* sees %+v, want two keys", own)
 	}
 }
 
@@ -290,7 +290,7 @@ func TestConsole_LongKeysAreFoundInSmallerSteps(t *testing.T) {
 			t.Fatal(err)
 		}
 		if size := len(reply.Keys) * length; size > 4<<20 {
-			t.Errorf("%d bytes of keys at once", size)
+			t.Errorf("a page contains %d bytes of keys, want at most 4 MiB", size)
 		}
 		found += len(reply.Keys)
 		cursor = reply.Cursor
@@ -314,7 +314,7 @@ func TestConsole_KeysAreFoundByType(t *testing.T) {
 		b.run(c.write)
 		want := `"type":"` + kind + `","ttl":-1,"size":` + c.size
 		if found := b.want(200, "POST", "/console/keys", `{"type":"`+kind+`"}`); !strings.Contains(found, want) || strings.Count(found, `"name"`) != 1 {
-			t.Errorf("search for %s: %s", kind, found)
+			t.Errorf("search for type %s = %s, want one key with %s", kind, found, want)
 		}
 	}
 }
@@ -333,7 +333,7 @@ func TestConsole_PipelineReturnsRepliesAsJSON(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
 	got := b.want(200, "POST", "/console/pipeline", pipeline(0, "RPUSH l a \x00\xff", "LRANGE l 0 -1", "GET none", "GET l"))
 	if !strings.HasPrefix(got, `{"replies":[2,["YQ==","AP8="],null,{"error":"WRONGTYPE`) {
-		t.Error(got)
+		t.Errorf("the pipeline returned %s, want an integer, an array, null and a WRONGTYPE error", got)
 	}
 	b.run("SETRANGE large 600000 x")
 	if got := b.want(200, "POST", "/console/pipeline", pipeline(0, "GET large", "GET large")); got != `{"large":true}` {
@@ -351,7 +351,7 @@ func TestConsole_PipelineWithACommandThatIsNotPermittedExecutesNone(t *testing.T
 	b.as("shop").want(403, "POST", "/console/pipeline", pipeline(0, "GET shop:1", "MEMORY USAGE k"))
 	b.want(403, "POST", "/console/pipeline", pipeline(0, "SET k v"), "Sec-Fetch-Site", "cross-site")
 	if got := b.run("GET k"); got != "(nil)" {
-		t.Error(got)
+		t.Errorf("GET k = %s after the rejected pipelines, want (nil)", got)
 	}
 	startConsole(t, config.ConsoleRead).want(403, "POST", "/console/pipeline", pipeline(0, "SET k v"))
 }
@@ -360,13 +360,13 @@ func TestConsole_ShowsKeysOfOtherDatabases(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
 	b.want(200, "POST", "/console/command", `{"database":2,"line":"SET user:1 two"}`)
 	if found := b.want(200, "POST", "/console/keys", `{"database":2}`); !strings.Contains(found, `"name":"user:1"`) {
-		t.Error(found)
+		t.Errorf("keys in database 2 = %s, want user:1", found)
 	}
 	if found := b.want(200, "POST", "/console/keys", `{}`); strings.Contains(found, "user:1") {
-		t.Error(found)
+		t.Errorf("keys in database 0 = %s, want none", found)
 	}
 	if value := b.want(200, "POST", "/console/pipeline", pipeline(2, "STRLEN user:1")); value != `{"replies":[3]}` {
-		t.Error(value)
+		t.Errorf("STRLEN in database 2 = %s, want 3", value)
 	}
 	b.want(502, "POST", "/console/keys", `{"database":16}`)
 }
@@ -383,7 +383,7 @@ func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 			t.Fatal(err)
 		}
 		if live.Rights != want || live.State != "ready" || len(live.About) == 0 {
-			t.Errorf("the live state is %+v, want a ready node with a description and the user's rights", live)
+			t.Errorf("the live state is %+v, want a ready node with a description and the user's permissions", live)
 		}
 	}
 }
@@ -407,7 +407,7 @@ func TestConsole_BackupOfTheConsoleIsAWholeBackup(t *testing.T) {
 		files++
 	}
 	if last != "BACKUP.json" || files != 9 {
-		t.Errorf("%d files, the last is %s", files, last)
+		t.Errorf("the backup has %d files and ends with %s, want 9 ending with BACKUP.json", files, last)
 	}
 }
 
@@ -419,7 +419,7 @@ func TestConsole_AddressesAreLimited(t *testing.T) {
 				return
 			}
 		}
-		t.Error("1300 requests in a moment are answered")
+		t.Error("1300 requests in quick succession were all served, want status 429")
 	})
 }
 
@@ -438,7 +438,7 @@ func TestConsole_ForStatisticsShowsNothingElse(t *testing.T) {
 func TestConsole_SaysThatANodeIsAlone(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	if got := b.want(200, "GET", "/console/cluster", ""); !strings.Contains(got, `"alone":true`) {
-		t.Errorf("/console/cluster = %s, want a node that is alone", got)
+		t.Errorf("/console/cluster = %s, want a standalone node", got)
 	}
 	b.as("rea").want(403, "POST", "/console/admin", `{"op":"users"}`)
 	b.want(403, "POST", "/console/admin", `{"op":"pause"}`)
@@ -470,12 +470,12 @@ func TestConsole_ShowsKeysThatCrossOnlyToUsersWithAllKeys(t *testing.T) {
 				break
 			}
 			if time.Now().After(end) {
-				t.Fatalf("the console suggests no hash tag; MSET returns %s", reply)
+				t.Fatalf("the console did not suggest a hash tag; the last MSET returned %s", reply)
 			}
 		}
 		for _, path := range []string{"/console/cluster", "/metrics"} {
 			if text := b.as("shop").want(200, "GET", path, ""); strings.Contains(text, "salary") || !strings.Contains(text, "MSET") {
-				t.Errorf("%s for a user with some keys: %s", path, text)
+				t.Errorf("%s for a user restricted to some keys = %s, want MSET without its key names", path, text)
 			}
 		}
 	})

@@ -83,7 +83,7 @@ func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
 	for _, typ := range types.Table().Types() {
 		for _, group := range typ.Groups {
 			if _, ok := smallChanges[group.Name]; !ok {
-				t.Errorf("smallChanges lacks a row for the commands %q of the type %s", group.Name, typ.Name)
+				t.Errorf("smallChanges has no row for command group %q of type %s", group.Name, typ.Name)
 			}
 		}
 	}
@@ -98,8 +98,8 @@ func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
 			"script":      scriptRoute(c, ""),
 			// The error rolls back the in-place attempt, after which the script runs again on
 			// copies.
-			"undone script": scriptRoute(c, "redis.pcall('INCRBY', KEYS[1], 'x')"),
-			"beside a long read": func(key string, commands [][]string) (reply string) {
+			"rolled-back script": scriptRoute(c, "redis.pcall('INCRBY', KEYS[1], 'x')"),
+			"during a long read": func(key string, commands [][]string) (reply string) {
 				slow := newSlowKey("{a}")
 				slow.during(t, reader, "MULTI;EXISTS "+slow.name+" "+key+";EXEC", func() {
 					reply = plainRoute(c)(key, commands)
@@ -202,7 +202,8 @@ func testSmallChanges(t *testing.T, c *resptest.Client, tag, otherTag string, ro
 				ofLarge = min(ofLarge, cost(large))
 			}
 			if ofLarge > ofSmall+allowed {
-				t.Errorf("%s, %s: %d kB for the large value, %d kB for the small one", group, name, ofLarge/1000, ofSmall/1000)
+				t.Errorf("%s, %s: large value cost %d kB, small %d kB; want similar costs",
+					group, name, ofLarge/1000, ofSmall/1000)
 			}
 		}
 		for name, route := range routes {

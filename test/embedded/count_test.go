@@ -33,13 +33,13 @@ func TestCount_HasEachPartitionOnceDuringLeaderTransfers(t *testing.T) {
 				to := members[i/partitions%len(members)].ID
 				request := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, i%partitions)
 				if _, err := db.Admin(t.Context(), request); err != nil {
-					t.Logf("transfer %d: %v", i, err) // the cluster also moves leaders on its own
+					t.Logf("transfer %d failed: %v", i, err) // the cluster also moves leaders on its own
 				}
 			}
 		}()
 		for {
 			if n, err := db.Count(t.Context()); n != keys || err != nil {
-				t.Errorf("%d keys, want %d (%v)", n, keys, err)
+				t.Errorf("Count = %d, want %d (error: %v)", n, keys, err)
 				<-done
 			}
 			select {

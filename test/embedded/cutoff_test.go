@@ -59,7 +59,7 @@ func withoutProbes(t *testing.T) func(*vegadb.Config) {
 func wantUnready(t *testing.T, state stats.State, reason string) {
 	t.Helper()
 	if state.Ready || !strings.Contains(state.Reason+state.What, reason) {
-		t.Errorf("the state is %+v, want it to be unready with the reason %q", state, reason)
+		t.Errorf("state = %+v, want unready with the reason %q", state, reason)
 	}
 }
 
@@ -68,7 +68,7 @@ func wantReadyFor(t *testing.T, d time.Duration, states ...func() stats.State) {
 	for start := time.Now(); time.Since(start) < d; time.Sleep(100 * time.Millisecond) {
 		for i, get := range states {
 			if state := get(); !state.Ready {
-				t.Fatalf("after %v, server %d has the state %+v, want it to be ready", time.Since(start), i, state)
+				t.Fatalf("after %v, the state of server %d is %+v, want ready", time.Since(start), i, state)
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 	send(true, "INCR b", "INCR b", "GET b", "PING")
 	for name, c := range silent {
 		if reply := c.Receive(); !resptest.Lost(reply) {
-			t.Errorf("%s gets %q, want the end of the connection", name, reply)
+			t.Errorf("%s received %q, want the connection to be closed", name, reply)
 		}
 	}
 	for name, c := range answered {
@@ -133,7 +133,7 @@ func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 			replies = append(replies, reply)
 		}
 		if len(replies) != c.replies && (c.hasEffect || len(replies) > 0) {
-			t.Errorf("%s gets %q before the end of the connection, want %d replies", name, replies, c.replies)
+			t.Errorf("%s received %q before the connection was closed, want %d replies", name, replies, c.replies)
 		}
 	}
 	if took := time.Since(start); took > 12*time.Second {
@@ -295,7 +295,7 @@ func TestHungDisk_LeaderAnswersInTimeAndBecomesUnready(t *testing.T) {
 				c.WantNext("10", 11, 0)
 				wantUnready(t, m.nodes[sick].State(), "disk has not answered")
 				if line := m.health(sick); !strings.HasPrefix(line, "degraded") {
-					t.Errorf("the status at the sick node is %q, want degraded", line)
+					t.Errorf("status reported by the node with the hung disk = %q, want degraded", line)
 				}
 				hangs[sick].Store(false)
 				m.awaitReady(sick)

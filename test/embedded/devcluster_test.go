@@ -46,10 +46,10 @@ func TestDevCluster_ServesClientsFromEveryNode(t *testing.T) {
 			for j := range 50 {
 				key := fmt.Sprintf("key-%d-%d", i, j)
 				if _, err := db.Put(t.Context(), key, []byte(key)); err != nil {
-					t.Fatalf("put %s by %s: %v", key, addr, err)
+					t.Fatalf("Put(%s) through %s failed: %v", key, addr, err)
 				}
 				if value, err := db.Get(t.Context(), key); err != nil || string(value) != key {
-					t.Fatalf("get %s by %s: %q, %v", key, addr, value, err)
+					t.Fatalf("Get(%s) through %s = %q, %v; want the key as its value", key, addr, value, err)
 				}
 			}
 		}
@@ -75,7 +75,8 @@ func TestReceipt_TellsWhatAWriteGot(t *testing.T) {
 				t.Fatal(err)
 			}
 			if r.Acks != step.got || r.Version == 0 || r.Term == 0 || r.Durability != client.SyncAlways {
-				t.Errorf("asked for %v: %+v", step.asked, r)
+				t.Errorf("receipt for acks %v = %+v, want acks %v, a version, a term and SyncAlways",
+					step.asked, r, step.got)
 			}
 		}
 	})
@@ -100,7 +101,7 @@ func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
 					_, err := db.Increment(ctx, key, 1)
 					cancel()
 					if err != nil && !errors.Is(err, context.Canceled) {
-						t.Errorf("increment %s: %v", key, err)
+						t.Errorf("Increment(%s) failed: %v", key, err)
 						return
 					}
 					done.Add(1)
@@ -110,7 +111,7 @@ func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
 		for i := range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			if err := c.Stop(ctx, i); err != nil {
-				t.Errorf("stop node %d: %v", i, err)
+				t.Errorf("stopping node %d failed: %v", i, err)
 			}
 			if _, err := c.Restart(i); err != nil {
 				t.Fatal(err)
@@ -133,7 +134,7 @@ func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
 			}
 		}
 		if sum != done.Load() {
-			t.Errorf("%d increments were acknowledged, the counters say %d", done.Load(), sum)
+			t.Errorf("%d increments were acknowledged, but the counters add up to %d", done.Load(), sum)
 		}
 	})
 }

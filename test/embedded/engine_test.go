@@ -61,7 +61,7 @@ func keepWriting(t *testing.T, addr string, args ...any) *atomic.Int64 {
 	}
 	suite.EventuallySucceeds(t, func() error {
 		if done.Load() < 20 {
-			return fmt.Errorf("%d writes", done.Load())
+			return fmt.Errorf("only %d writes have succeeded, want 20", done.Load())
 		}
 		return nil
 	})
@@ -81,12 +81,12 @@ func TestEval_EndsBesideAStreamOfWritesToItsKeys(t *testing.T) {
 			"redis.call('SET', KEYS[1], n) return redis.call('INCR', 'runs')"
 		for want := int64(1); want <= 3; want++ {
 			if runs, err := c.Eval(t.Context(), copies, []string{"count"}, 0.03).Int64(); runs != want {
-				t.Fatalf("run %d of the script: %d, %v", want, runs, err)
+				t.Fatalf("run %d of the script returned the run count %d, %v", want, runs, err)
 			}
 		}
 		reads := "local n = redis.call('GET', KEYS[1]) " + spin + "return n"
 		if err := c.EvalRO(t.Context(), reads, []string{"count"}, 0.03).Err(); err != nil {
-			t.Errorf("the script that only reads: %v", err)
+			t.Errorf("the read-only script failed: %v", err)
 		}
 	})
 }
@@ -108,7 +108,8 @@ func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
 				for least() < 2 && !t.Failed() {
 					n, err := c.Eval(t.Context(), source, []string{fmt.Sprint("turns:", i)}, 0.04).Int64()
 					if err != nil || n > most {
-						t.Errorf("turn %d of client %d, while another has had %d: %v", n, i, least(), err)
+						t.Errorf("run %d of client %d, slowest client at %d, error %v; want no error "+
+							"and at most 5 runs", n, i, least(), err)
 					}
 					turns[i].Store(n)
 				}
@@ -117,7 +118,7 @@ func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
 		before := writes.Load()
 		all.Wait()
 		if writes.Load() == before {
-			t.Error("the other writers have had no turn")
+			t.Error("the plain INCR writers made no progress while the scripts ran")
 		}
 	})
 }
@@ -155,7 +156,7 @@ func TestZUnionStore_EndsBesideWritesToItsSource(t *testing.T) {
 	keepWriting(t, addr, "ZINCRBY", "today", 1, "player:1")
 	n, err := c.ZUnionStore(t.Context(), "ranking", &redis.ZStore{Keys: []string{"today", "yesterday"}}).Result()
 	if n != members {
-		t.Errorf("%d members, %v", n, err)
+		t.Errorf("ZUNIONSTORE = %d, %v; want %d", n, err, members)
 	}
 }
 
@@ -174,7 +175,7 @@ func TestEval_ThatIsShortPassesAnyNumberOfSlowOnes(t *testing.T) {
 		sent := time.Now()
 		err := c.Eval(t.Context(), "return redis.call('INCR', KEYS[1])", []string{"other"}).Err()
 		if took := time.Since(sent); err != nil || took > 4*time.Second {
-			t.Fatalf("after %v: %v", took, err)
+			t.Fatalf("the short script took %v and returned the error %v, want success within 4s", took, err)
 		}
 	}
 }
@@ -189,20 +190,20 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 		// in a cluster because of their partition.
 		for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
 			if err := c.Eval(t.Context(), "return redis.call('INCR', KEYS[1])", []string{"{lane}a"}).Err(); err != nil {
-				t.Fatalf("a short script: %v", err)
+				t.Fatalf("a short script failed: %v", err)
 			}
 			_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
 				return p.Incr(t.Context(), "{lane}b").Err()
 			})
 			if err != nil {
-				t.Fatalf("a transaction: %v", err)
+				t.Fatalf("a transaction failed: %v", err)
 			}
 			_, err = c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
 				p.Eval(t.Context(), "return 1", []string{"{lane}a"})
 				return p.Exists(t.Context(), "{lane}slow").Err()
 			})
 			if err != nil {
-				t.Fatalf("a read of its key behind another script: %v", err)
+				t.Fatalf("reading the slow script's key after another script failed: %v", err)
 			}
 		}
 		// If the other requests had waited for the script, the server would have aborted it for
@@ -210,13 +211,13 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 		suite.EventuallySucceeds(t, func() error {
 			select {
 			case err := <-ended:
-				t.Fatalf("the slow script has ended by itself: %v", err)
+				t.Fatalf("the slow script finished before SCRIPT KILL: %v", err)
 			default:
 			}
 			return c.ScriptKill(t.Context()).Err()
 		})
 		if err := <-ended; err == nil || !strings.Contains(err.Error(), "killed") {
-			t.Errorf("the slow script: %v", err)
+			t.Errorf("the slow script returned %v, want an error that it was killed", err)
 		}
 	})
 }
@@ -237,7 +238,7 @@ func TestEvalSha_InMultiAtAClientPortKnowsTheConnectionsScripts(t *testing.T) {
 					return p.EvalSha(t.Context(), script.Hash(), []string{second}).Err()
 				})
 				if err != nil {
-					t.Errorf("EVAL at %s, then EVALSHA at %s: %v", first, second, err)
+					t.Errorf("EVAL on key %s followed by EVALSHA on key %s failed: %v", first, second, err)
 				}
 			}
 		}
@@ -259,12 +260,12 @@ func TestBLPop_AtAClientPortLeavesTheLeadersQueueWithItsClient(t *testing.T) {
 		}
 		suite.EventuallySucceeds(t, func() error {
 			if someNodeAwaits(t, nodes, 1) == nil {
-				return fmt.Errorf("a node still has a place for the client")
+				return fmt.Errorf("the client is still in a node's wait queue")
 			}
 			return nil
 		})
 		if took := time.Since(began); took > 20*time.Second {
-			t.Errorf("the place has ended only with its deadline, after %v", took)
+			t.Errorf("the client left the wait queue only after %v, want well before its deadline", took)
 		}
 	})
 }
@@ -290,7 +291,7 @@ func TestBLPop_ServesTheClientsOfAllNodesInOrderOfArrival(t *testing.T) {
 			}
 			for i := range got {
 				if reply := <-got[i]; len(reply) != 2 || reply[1] != fmt.Sprint(i) {
-					t.Errorf("round %d: client %d has got %q", round, i, reply)
+					t.Errorf("round %d: client %d received %q, want the element with its own number", round, i, reply)
 				}
 			}
 		}
@@ -309,5 +310,5 @@ func someNodeAwaits(t *testing.T, nodes []*vegadb.Node, keys int) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no node waits for %d keys", keys)
+	return fmt.Errorf("no node has clients blocked on %d keys", keys)
 }

@@ -59,7 +59,7 @@ func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 				}
 				if got := c.Words("CONFIG SET notify-keyspace-events ?"); !strings.HasPrefix(got,
 					"ERR CONFIG SET failed") {
-					t.Errorf("an invalid value: %s", got)
+					t.Errorf("CONFIG SET with an invalid value = %s, want an error", got)
 				}
 				c.WantWords("OK", "MULTI")
 				c.WantWords("QUEUED", `CONFIG SET notify-keyspace-events ""`)
@@ -70,7 +70,7 @@ func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 						func() string { return other.Words("CONFIG GET notify-keyspace-events") })
 				}
 			})
-			bubble.Step(t, name+": fields of hashes", func(t *testing.T) { testFieldEvents(t, addr, name[:5]) })
+			bubble.Step(t, name+": hash field events", func(t *testing.T) { testFieldEvents(t, addr, name[:5]) })
 			bubble.Step(t, name+": SCAN beside a large database", func(t *testing.T) { testScanBesideALargeDatabase(t, addr) })
 		}
 	})
@@ -147,7 +147,7 @@ func TestClientKill_RemovesTheClientFromTheListAtOnce(t *testing.T) {
 		kill := []string{"CLIENT", "KILL", "ID", id}
 		got := c.Pipeline([][]string{kill, {"CLIENT", "LIST", "ID", id}, kill})
 		if words := resptest.Words(strings.Join(got, "")); words != "1 txt: 0" {
-			t.Fatalf("KILL, LIST, KILL: %s", words)
+			t.Fatalf("CLIENT KILL, LIST, KILL = %s, want 1, an empty list and 0", words)
 		}
 	}
 }

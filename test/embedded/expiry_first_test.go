@@ -56,14 +56,14 @@ func TestMemoryLimit_ExpiredKeysGoBeforeAWriteIsRefusedOrAKeyIsEvicted(t *testin
 				}
 			}
 			if got, want := other.Do("DBSIZE"), fmt.Sprintf(":%d\r\n", expiring); got != want {
-				t.Fatalf("DBSIZE of the expiring keys is %q, want %q", got, want)
+				t.Fatalf("DBSIZE of the database with the expiring keys = %q, want %q", got, want)
 			}
 
 			time.Sleep(time.Until(expiresAt) + 2*time.Millisecond)
 			const writes = 8 * expiring
 			for i := range writes {
 				if got := conn.Do("SET", fmt.Sprint("{b}", i), value[:len(value)/8]); got != "+OK\r\n" {
-					t.Fatalf("write %d got %q, although expired keys fill the memory", i, got)
+					t.Fatalf("write %d = %q, want OK because expired keys can be removed", i, got)
 				}
 			}
 			time.Sleep(time.Second) // allow time for a late eviction
@@ -89,7 +89,7 @@ func TestMemoryLimit_RefusesWritesAlthoughAFewKeysExpireAllTheTime(t *testing.T)
 			began := time.Now()
 			got := shortReply(conn.Do("SET", "n", "1"))
 			if took := time.Since(began); got != "-OOM" || took > 50*time.Millisecond {
-				t.Fatalf("SET got %q after %v, want a prompt OOM", got, took)
+				t.Fatalf("SET returned %q after %v, want OOM within 50ms", got, took)
 			}
 		}
 	})

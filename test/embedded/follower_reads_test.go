@@ -34,7 +34,7 @@ func followerOfOnly(t *testing.T, cluster *vegadb.DevCluster) int {
 			return i
 		}
 	}
-	t.Fatal("no node answers MOVED")
+	t.Fatal("no node replied with MOVED, want a follower")
 	return 0
 }
 
@@ -57,7 +57,7 @@ func TestFollowerRead_SeesEachWriteAlsoAfterASplitAndAFailover(t *testing.T) {
 				}
 			}
 			if got, want := readsAtFollowers(nodes...)-before, uint64(keys*(len(nodes)-1)); got != want {
-				return fmt.Errorf("followers have answered %d reads, want %d", got, want)
+				return fmt.Errorf("followers served %d reads, want %d", got, want)
 			}
 			return nil
 		}
@@ -111,7 +111,7 @@ func TestFollowerRead_KeysExpireByTheClockOfTheLeader(t *testing.T) {
 		time.Sleep(20 * time.Millisecond)
 		c.Want(nil, "GET k")
 		if n := readsAtFollowers(follower); n != 4 {
-			t.Errorf("the follower has answered %d reads, want 4", n)
+			t.Errorf("the follower served %d reads, want 4", n)
 		}
 	})
 }
@@ -143,7 +143,7 @@ func TestFollowerRead_IsForwardedIfTheLeaderMustSeeIt(t *testing.T) {
 				}
 			}
 			if n := readsAtFollowers(follower) - before; n != step.atFollower {
-				t.Errorf("%s: the follower has answered %d reads, want %d", step.commands, n, step.atFollower)
+				t.Errorf("%s: the follower served %d reads, want %d", step.commands, n, step.atFollower)
 			}
 		}
 	})
@@ -159,7 +159,7 @@ func TestFollowerRead_IsForwardedAmongFiveVoters(t *testing.T) {
 			c.Want(fmt.Sprint(i), "GET k")
 		}
 		if n := readsAtFollowers(cluster.Nodes()...); n != 0 {
-			t.Errorf("followers have answered %d reads", n)
+			t.Errorf("followers served %d reads, want 0", n)
 		}
 	})
 }

@@ -43,11 +43,11 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 			for _, load := range ports {
 				n++
 				if name, err := load.FunctionLoadReplace(ctx, answer(n)).Result(); name != "test" || err != nil {
-					t.Fatalf("load: %q, %v", name, err)
+					t.Fatalf("FUNCTION LOAD REPLACE = %q, %v; want test", name, err)
 				}
 				for i, call := range ports {
 					if got, err := call.FCallRO(ctx, "answer", nil).Int(); got != n || err != nil {
-						t.Fatalf("port %d returns %d instead of %d, %v", i, got, n, err)
+						t.Fatalf("FCALL_RO on port %d = %d, want %d (error: %v)", i, got, n, err)
 					}
 				}
 			}
@@ -67,7 +67,8 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 			}
 		}
 		if changes := epoch() - before; changes >= repeats { // leader transfers also advance the epoch
-			t.Errorf("loading the same library %d times has changed the cluster %d times", repeats, changes)
+			t.Errorf("reloading an unchanged library %d times advanced the cluster epoch by %d, want no "+
+				"change per load", repeats, changes)
 		}
 		if err := ports[1].FunctionLoad(ctx, "#!lua name=writes\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)").Err(); err != nil {
 			t.Fatal(err)
@@ -94,7 +95,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 		}
 		for i, call := range clients() {
 			if got, err := call.FCallRO(ctx, "answer", nil).Int(); got != n || err != nil {
-				t.Fatalf("after a restart, port %d returns %d instead of %d, %v", i, got, n, err)
+				t.Fatalf("after a restart, FCALL_RO on port %d = %d, want %d (error: %v)", i, got, n, err)
 			}
 		}
 	})
@@ -118,12 +119,12 @@ func TestFunctions_ClusterClientMayRepeatAChangeAtEachNode(t *testing.T) {
 				}
 			}
 			if plain.Do(t.Context(), args...).Err() == nil {
-				t.Errorf("%q can be repeated at the client port", args[1])
+				t.Errorf("sending FUNCTION %q again to the client port succeeded, want an error", args[1])
 			}
 		}
 		change("FUNCTION", "LOAD", answer(1))
 		if second.FunctionLoad(t.Context(), answer(2)).Err() == nil {
-			t.Error("other code has replaced the library")
+			t.Error("FUNCTION LOAD with different code replaced the library, want an error")
 		}
 		dump := plain.FunctionDump(t.Context()).Val()
 		change("FUNCTION", "DELETE", "test")
@@ -149,7 +150,7 @@ func TestFunctions_SurviveARestart(t *testing.T) {
 				c := openRedis(t, &redis.Options{Addr: node.Addr()})
 				if start > 0 {
 					if got, err := c.FCall(ctx, "answer", nil).Int(); got != start || err != nil {
-						t.Errorf("start %d: %d, %v", start, got, err)
+						t.Errorf("after restart %d, FCALL = %d, %v; want %d", start, got, err, start)
 					}
 				}
 				if err := c.FunctionLoadReplace(ctx, answer(start+1)).Err(); err != nil {

@@ -83,7 +83,8 @@ func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		if st := g.status(); len(st.Partitions) != 1 || !st.Splits.Auto {
-			t.Fatalf("as many nodes as replicas have %d partitions, and %+v", len(st.Partitions), st.Splits)
+			t.Fatalf("with as many nodes as replicas: %d partitions and %+v, want 1 partition and automatic splits",
+				len(st.Partitions), st.Splits)
 		}
 		g.addNode()
 		g.settle()
@@ -92,11 +93,12 @@ func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 			all := int64(0)
 			for _, n := range st.Nodes {
 				if all += n.Keys; n.Leads == 0 || n.Keys < 2*keys/3*3/4 || n.Keys > 2*keys/3*5/4 {
-					return fmt.Errorf("a node leads %d partitions, and has %d keys", n.Leads, n.Keys)
+					return fmt.Errorf("a node leads %d partitions and holds %d keys, want an even share",
+						n.Leads, n.Keys)
 				}
 			}
 			if len(st.Partitions) != 8 || all != 2*keys {
-				return fmt.Errorf("%d partitions with %d copies of keys", len(st.Partitions), all)
+				return fmt.Errorf("%d partitions hold %d copies of keys, want 8 and 1600", len(st.Partitions), all)
 			}
 			return nil
 		})
@@ -134,7 +136,8 @@ func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
 					}
 				}
 				if st := g.status(); slices.Contains(st.Splits.Crossed, 0) != kind.crosses || len(st.Partitions) != 1 {
-					return fmt.Errorf("after %q: %+v, %d partitions", kind.lines, st.Splits, len(st.Partitions))
+					return fmt.Errorf("after %q: splits = %+v, with %d partitions",
+						kind.lines, st.Splits, len(st.Partitions))
 				}
 				return nil
 			})
@@ -151,7 +154,7 @@ func TestGrowth_OneConnectionOutlastsNewNodesASplitAndADrain(t *testing.T) {
 		c := dialRESP3(t, g.Addrs()[0], "SELECT 3")
 		rounds := 0
 		countUntil := func(done func(wire.ClusterStatus) bool) {
-			suite.Eventually(t, "the cluster's change", func() bool {
+			suite.Eventually(t, "the cluster change has completed", func() bool {
 				ended := done(g.status())
 				rounds++
 				c.WantWords(fmt.Sprint(rounds), "INCR a")

@@ -62,7 +62,7 @@ func TestPush_DoesNotOvertakeEarlierWritesOfOtherKinds(t *testing.T) {
 				if name == "hset" || name == "zadd" {
 					stored.Store(job, true)
 				} else if _, ok := stored.Load(job); !ok {
-					t.Errorf("%s has run before the job's data was written", args)
+					t.Errorf("%s ran before the job's data was written", args)
 				}
 			}, "hset", "zadd", "lpush", "xadd")
 			c := dialRESP3(t, startPort(t, port, "queue", withCommands(t, table)))
@@ -129,7 +129,7 @@ func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 				start := time.Now()
 				wantSuccess(t, writer, strings.Split(c.writes, ";")...)
 				if took := time.Since(start); took >= request.MaxHandover/2 {
-					t.Errorf("%s took %v, want it to end when the reader is served", c.writes, took)
+					t.Errorf("%s took %v, want it to finish as soon as the reader is served", c.writes, took)
 				}
 				if got := resptest.Words(reader.Receive()); got != c.want {
 					t.Errorf("after %s, %s returned %q, want %q", c.writes, c.wait, got, c.want)
@@ -175,7 +175,7 @@ func TestBLPop_OfVeryManyKeysIsSeveralShortWrites(t *testing.T) {
 		bubble.Run(t, port, func(t *testing.T) {
 			table := observeCalls(func(_ string, args [][]byte) {
 				if len(args) > len(keys.absent)/2 {
-					t.Errorf("one attempt has %d arguments, want less than half of the keys", len(args))
+					t.Errorf("an attempt has %d arguments, want at most half of the keys", len(args))
 				}
 			}, "blpop")
 			addr := startPort(t, port, keys.tag, withCommands(t, table))

@@ -100,7 +100,7 @@ func (m *machines) launchAll() {
 		go func() { errs <- m.launch(i) }()
 	}
 	if err := errors.Join(<-errs, <-errs, <-errs); err != nil {
-		m.t.Fatalf("the nodes do not start: %v", err)
+		m.t.Fatalf("starting the nodes failed: %v", err)
 	}
 }
 
@@ -128,7 +128,7 @@ func (m *machines) wipe(i int) {
 	m.kill(i)
 	m.dirs[i] = m.t.TempDir()
 	if err := m.launch(i); err != nil {
-		m.t.Fatalf("the empty node does not start: %v", err)
+		m.t.Fatalf("starting the wiped node failed: %v", err)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestForming_ClusterTakesNoWriteUntilItSurvivesTheLossOfANode(t *testing.T) 
 		go func() { failed <- m.launch(2) }()
 		go func() { failed <- m.launch(1) }()
 		if err := errors.Join(m.launch(0), <-failed, <-failed); err == nil || m.nodes[0] == nil || m.nodes[1] == nil {
-			t.Fatalf("the start returns %v, want only the third node to fail", err)
+			t.Fatalf("launching the nodes returned %v, want only the third node to fail", err)
 		}
 		time.Sleep(10 * time.Second)
 		m.startRouter()
@@ -217,7 +217,7 @@ func TestForming_ClusterTakesNoWriteUntilItSurvivesTheLossOfANode(t *testing.T) 
 			m.want(address, "EXISTS|a|b", ":0")
 			replies := resptest.Dial(t, address).Pipeline([][]string{{"MULTI"}, {"SET", "a", "1"}, {"EXEC"}})
 			if !strings.Contains(strings.Join(replies, ""), "NOREPLICAS") {
-				t.Errorf("a transaction at %s gets %q, want NOREPLICAS", address, replies)
+				t.Errorf("a transaction at %s returned %q, want NOREPLICAS", address, replies)
 			}
 		}
 		db, err := client.Open(t.Context(),
@@ -227,11 +227,11 @@ func TestForming_ClusterTakesNoWriteUntilItSurvivesTheLossOfANode(t *testing.T) 
 		}
 		defer db.Close()
 		if _, err := db.Put(t.Context(), "a", nil); !errors.Is(err, client.ErrNoReplicas) {
-			t.Errorf("Put returns %v, want ErrNoReplicas", err)
+			t.Errorf("Put = %v, want ErrNoReplicas", err)
 		}
 		if line, state := m.health(0), m.nodes[0].State(); !strings.HasPrefix(line, "unavailable: the new cluster") ||
 			state.Ready {
-			t.Errorf("the status is %q and the state %+v, want a cluster that is forming and not ready", line, state)
+			t.Errorf("status = %q and state = %+v, want a cluster that is still forming and not ready", line, state)
 		}
 
 		m.adjust = nil
@@ -273,7 +273,8 @@ func TestImport_WorksWhenAllNodesStartWithTheSameCommand(t *testing.T) {
 		m.dirs[2] = t.TempDir()
 		m.adjust = func(_ int, c *vegadb.Config) { c.Import = file + ".other" }
 		if err := m.launch(2); err == nil || !strings.Contains(err.Error(), "exists already") {
-			t.Errorf("a node that joins with another file to import starts with %v, want a refusal", err)
+			t.Errorf("joining with a different import file returned %v, want an error that the "+
+				"cluster already exists", err)
 		}
 	})
 }
@@ -287,7 +288,7 @@ func TestRecover_LowersMinReplicasAndSaysSo(t *testing.T) {
 		to := filepath.Join(t.TempDir(), "recovered")
 		report, err := recoverLastCopy(t, to, m.dirs[1])
 		if err != nil || report.MinReplicas != 2 {
-			t.Fatalf("RecoverLastCopy() = %+v, %v; want a report with the former minimum 2", report, err)
+			t.Fatalf("RecoverLastCopy() = %+v, %v; want a report with the previous minimum of 2", report, err)
 		}
 		m.dirs[1] = to
 		m.adjust = func(_ int, c *vegadb.Config) { c.Join = "" }
@@ -308,7 +309,7 @@ func TestReady_EachNodeInTurnCanLoseItsVolume(t *testing.T) {
 			m.wipe(i)
 			m.awaitReady(i)
 			if took := time.Since(started); took > 30*time.Second {
-				t.Errorf("node %d was ready after %v, want it to take the old member's place immediately", i, took)
+				t.Errorf("node %d became ready after %v, want it to replace the old member within 30s", i, took)
 			}
 		}
 		m.want(addrOf(0), "EXISTS|a|b", ":2")
@@ -332,7 +333,7 @@ func TestReady_NewNodeStaysNewWhenItRestartsBeforeItHasItsReplicas(t *testing.T)
 		for range 2 {
 			time.Sleep(20 * time.Second)
 			if state := m.nodes[2].State(); state.Ready {
-				t.Fatalf("the node is ready without replicas; the cluster is %s", m.health(0))
+				t.Fatalf("the node is ready although it has no replicas; cluster status: %s", m.health(0))
 			}
 			m.kill(2)
 			if err := m.launch(2); err != nil {
@@ -352,7 +353,8 @@ func TestReady_EmptyNodeReplacesNothingWithoutAMajority(t *testing.T) {
 		m.wipe(2)
 		time.Sleep(time.Minute)
 		if m.nodes[2].State().Ready || len(m.status(0).Nodes) != 3 {
-			t.Errorf("the empty node has the state %+v, and the cluster is %s", m.nodes[2].State(), m.health(0))
+			t.Errorf("wiped node's state = %+v, cluster status = %s; want an unready node and three members",
+				m.nodes[2].State(), m.health(0))
 		}
 		if err := m.launch(1); err != nil {
 			t.Fatal(err)
@@ -383,7 +385,7 @@ func TestBrokenLink_LeadersMoveToTheNodeThatEveryoneReachesAndStay(t *testing.T)
 						t.Errorf("the status at node %d is %q, want %q", i, line, link)
 					}
 					if state := m.nodes[i].State(); !state.Ready {
-						t.Errorf("node %d reaches all leaders, but is not ready: %s", i, state.Reason)
+						t.Errorf("node %d can reach all leaders but is not ready: %s", i, state.Reason)
 					}
 				}
 
@@ -394,7 +396,7 @@ func TestBrokenLink_LeadersMoveToTheNodeThatEveryoneReachesAndStay(t *testing.T)
 					time.Sleep(12 * time.Second)
 				}
 				if later := m.leaders(bridge); !slices.Equal(later, leaders) {
-					t.Errorf("the leaders have changed from %q to %q, want no change", leaders, later)
+					t.Errorf("the leaders changed from %q to %q, want no change", leaders, later)
 				}
 				m.setLink(hostOf(a), hostOf(b), workingLink)
 				suite.EventuallySucceeds(t, func() error { return status.Converged(m.status(a)) })
@@ -414,7 +416,7 @@ func TestBrokenLink_NodeIsNotReadyWhileALeaderIsBeyondIt(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		for i, want := range []string{"", "cannot reach node db3", "cannot reach node db2"} {
 			if state := m.nodes[i].State(); state.Ready != (want == "") || !strings.Contains(state.Reason, want) {
-				t.Errorf("node %d has the state %+v, want the reason %q", i, state, want)
+				t.Errorf("state of node %d = %+v, want the reason %q", i, state, want)
 			}
 		}
 	})
@@ -457,7 +459,7 @@ func TestReady_RouterThatIsCutFromALeaderIsNotReady(t *testing.T) {
 		m.setLink(routerHost, host, simnet.Path{Cut: true})
 		time.Sleep(10 * time.Second)
 		if state := router.State(); state.Ready || !strings.Contains(state.Reason+state.What, leader) {
-			t.Errorf("the router has the state %+v, want it to name the leader at %s", state, leader)
+			t.Errorf("router state = %+v, want it to be unready and name the leader at %s", state, leader)
 		}
 		m.setLink(routerHost, host, workingLink)
 		suite.Eventually(t, "the router is ready again", func() bool { return router.State().Ready })
@@ -479,7 +481,7 @@ func TestBroadcast_ReadsOutlastAMachineThatFallsSilent(t *testing.T) {
 				}
 				got := resptest.Dial(t, addrOf(silent)).Do("PUBSUB", "NUMPAT")
 				if !strings.Contains(got, "closed the connection") {
-					t.Errorf("at the node that is cut off, PUBSUB NUMPAT = %q, want a disconnect", got)
+					t.Errorf("PUBSUB NUMPAT on the isolated node = %q, want a closed connection", got)
 				}
 			})
 		})

@@ -92,7 +92,7 @@ func TestIdleTime_IsResetByAllCommandsButThoseThatInspectAKey(t *testing.T) {
 				}
 				spec, err := types.Table().Resolve(words)
 				if err != nil {
-					t.Fatalf("%v: %v", args, err)
+					t.Fatalf("Resolve(%v) failed: %v", args, err)
 				}
 				keys := spec.KeysOf(words)
 				key := fmt.Sprint("key", i)
@@ -200,16 +200,16 @@ func TestIdleTime_StartsAgainWhenALeaderMayHaveMissedReads(t *testing.T) {
 				}
 			}
 		}
-		check("the switch", 2, func() { p.setIdleTime("on") })
+		check("enabling idle-time", 2, func() { p.setIdleTime("on") })
 		check("a failover", 2, func() { p.must(p.Stop(p.t.Context(), 1)) })
 		p.setIdleTime("off")
 		p.setIdleTime("on")
 		time.Sleep(idlePause)
-		wantIdle(p.t, c, "a", false, "a switch that a member has missed")
+		wantIdle(p.t, c, "a", false, "a setting change that one member missed")
 		check("a restart", 0, func() {
 			_, err := p.Restart(1)
 			p.must(err)
 		})
-		check("all that", 2, func() {})
+		check("all of these events", 2, func() {})
 	})
 }

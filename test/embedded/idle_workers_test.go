@@ -94,7 +94,7 @@ func TestBlockingPop_ThatFindsNothingIsNotLogged(t *testing.T) {
 					}
 				})
 				if n != 0 {
-					t.Errorf("%s at %s has written %d log entries, want none", pop, addr, n)
+					t.Errorf("%s at %s wrote %d log entries, want none", pop, addr, n)
 				}
 			}
 			db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
@@ -106,7 +106,7 @@ func TestBlockingPop_ThatFindsNothingIsNotLogged(t *testing.T) {
 				}
 			})
 			if n != 0 {
-				t.Errorf("PopLeft at %s has written %d log entries, want none", addr, n)
+				t.Errorf("PopLeft at %s wrote %d log entries, want none", addr, n)
 			}
 		}
 	})
@@ -152,7 +152,7 @@ func TestXAdd_WakesOnlyTheConsumersThatGetItsEntries(t *testing.T) {
 			t.Helper()
 			for _, c := range clients {
 				if reply := c.Receive(); !strings.Contains(reply, id) {
-					t.Errorf("a consumer got %q, want the entry %s", reply, id)
+					t.Errorf("a consumer received %q, want the entry %s", reply, id)
 				}
 			}
 		}
@@ -162,7 +162,7 @@ func TestXAdd_WakesOnlyTheConsumersThatGetItsEntries(t *testing.T) {
 			time.Sleep(time.Second)
 		})
 		if n > 3 {
-			t.Errorf("XADD has caused %d log entries, want its own and one for each group", n)
+			t.Errorf("XADD caused %d log entries, want one for itself and one for each group", n)
 		}
 
 		inG[1].Conn.Close()

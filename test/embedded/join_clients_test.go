@@ -27,11 +27,11 @@ func TestJoin_ClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) 
 		blocked := func(at *redis.Client, n int) error {
 			select {
 			case err := <-popped:
-				t.Fatalf("the client has stopped waiting: %v", err)
+				t.Fatalf("BLPOP returned early: %v", err)
 			default:
 			}
 			if !strings.Contains(at.Info(t.Context(), "clients").Val(), fmt.Sprint("blocked_clients:", n)) {
-				return errors.New("the request does not wait yet")
+				return errors.New("the client is not blocked yet")
 			}
 			return nil
 		}
@@ -46,11 +46,11 @@ func TestJoin_ClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) 
 					return blocked(atFirst, 1)
 				}
 			}
-			return errors.New("no leader waits for the key yet")
+			return errors.New("no leader has a waiter for the key yet")
 		})
 		suite.EventuallySucceeds(t, func() error { return c.RPush(t.Context(), "jobs", "one").Err() })
 		if err := <-popped; errors.Is(err, redis.Nil) {
-			t.Error("the client was not woken")
+			t.Error("BLPOP timed out, want it to be woken by the push")
 		}
 	})
 }

@@ -58,7 +58,7 @@ func refused(t *testing.T, options ...func(*vegadb.Config)) string {
 	node, err := vegadb.Start(cfg)
 	if err == nil {
 		node.Close(context.Background())
-		t.Fatal("it starts")
+		t.Fatal("Start succeeded, want an error")
 	}
 	return err.Error()
 }
@@ -67,7 +67,7 @@ func mustSay(t *testing.T, what, said string, words ...string) {
 	t.Helper()
 	for _, word := range words {
 		if !strings.Contains(said, word) {
-			t.Errorf("%s is refused with %q, which does not say %q", what, said, word)
+			t.Errorf("%s was rejected with %q, want the error to contain %q", what, said, word)
 		}
 	}
 }
@@ -83,11 +83,11 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 		// An existing node starts even if its seeds are unreachable.
 		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "127.0.0.1:1")))
 
-		mustSay(t, "another number of partitions", refused(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
+		mustSay(t, "a different number of partitions", refused(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
 			fmt.Sprint(first.Facts().Node.Partitions)+" partitions", "leave --partitions out")
 		mustSay(t, "a client port for a seed", refused(t, onDisk(t.TempDir(), first.Addr())), first.Addr()+" is no node's peer port", "a port for clients answers there", "8344")
 		mustSay(t, "an admin port for a seed", refused(t, onDisk(t.TempDir(), first.AdminAddr())), first.AdminAddr()+" is no node's peer port", "HTTP answers there", "8344")
-		mustSay(t, "a node that keeps nothing", refused(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
+		mustSay(t, "an in-memory node", refused(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
 
 		// A node started on a copy of a member's data directory has the same identity as that
 		// member.
@@ -109,12 +109,12 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 		// The copy may start, but it cannot serve clients, because the members do not talk to it.
 		if err == nil {
 			if copied.Facts().State.Ready && copied.Facts().Node.Keys > 0 {
-				t.Error("a copy serves data")
+				t.Error("the node started from the copy is serving data")
 			}
 			copied.Close(context.Background())
 		}
 		if !second.Facts().State.Ready {
-			t.Error("the member that was copied does not serve any more")
+			t.Error("the original member is no longer ready after its copy was started")
 		}
 	})
 }
@@ -192,9 +192,9 @@ func TestPeers_ProveWhoTheyAreByCertificate(t *testing.T) {
 		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), with(cert, key, cert))
 		second := vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr()), with(cert, key, cert))
 		if second.Facts().Node.ClusterID != first.Facts().Node.ClusterID {
-			t.Error("the second node is in another cluster")
+			t.Error("the second node has a different cluster ID, want it to join the first node's cluster")
 		}
-		mustSay(t, "a certificate of somebody else", refused(t, onDisk(t.TempDir(), first.PeerAddr()), with(strangeCert, strangeKey, strangeCert)),
+		mustSay(t, "an untrusted certificate", refused(t, onDisk(t.TempDir(), first.PeerAddr()), with(strangeCert, strangeKey, strangeCert)),
 			"cannot join a cluster", "certificate")
 	})
 }
@@ -252,7 +252,7 @@ func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing
 		defer cancel()
 		db := inprocess.Open(t, client.Options{Addresses: []string{stayed.Addr()}})
 		if _, err := db.Put(ctx, "k", []byte("v")); err != nil {
-			t.Fatalf("the two nodes have no majority: %v", err)
+			t.Fatalf("Put failed, so the two nodes have not formed a majority: %v", err)
 		}
 	})
 }

@@ -86,19 +86,19 @@ func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 			sha := plain.ScriptLoad(t.Context(), "return redis.call('EXISTS', ARGV[1])").Val()
 			for key := range 12 {
 				if n, err := plain.EvalSha(t.Context(), sha, nil, key).Int(); n != 0 || err != nil {
-					t.Errorf("key %d: %d, %v", key, n, err)
+					t.Errorf("EVALSHA for key %d = %d, %v; want 0", key, n, err)
 				}
 			}
 		})
-		bubble.Step(t, "an error of the script is no redirect", func(t *testing.T) {
+		bubble.Step(t, "a script's error is not treated as a redirect", func(t *testing.T) {
 			const script = "redis.call('INCR', 'own') return redis.error_reply('MOVED 1 nowhere:1')"
 			err := plain.Eval(t.Context(), script, nil).Err()
 			runs := plain.GetDel(t.Context(), "own").Val()
 			if fmt.Sprint(err) != "MOVED 1 nowhere:1" || runs != "1" {
-				t.Errorf("%v after %q runs", err, runs)
+				t.Errorf("EVAL returned %v after %q runs, want the script's MOVED error after one run", err, runs)
 			}
 		})
-		bubble.Step(t, "a script that uses no key publishes once", func(t *testing.T) {
+		bubble.Step(t, "a script without keys publishes once", func(t *testing.T) {
 			news := plain.Subscribe(t.Context(), "news")
 			defer news.Close()
 			if _, err := news.Receive(t.Context()); err != nil {
@@ -110,7 +110,7 @@ func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 			ports["node"].send(1001, "EVAL", publish, "0", "second")
 			for _, want := range []string{"first", "second"} {
 				if m, err := news.ReceiveMessage(t.Context()); err != nil || m.Payload != want {
-					t.Fatalf("%v, %v; want %s", m, err, want)
+					t.Fatalf("ReceiveMessage = %v, %v; want %s", m, err, want)
 				}
 			}
 		})
@@ -120,13 +120,13 @@ func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 				for port, r := range ports {
 					for i, args := range keylessIncrements(port) {
 						if got := r.send(1+i, args...); strings.TrimPrefix(got, "*1\r\n") != ":1" {
-							t.Errorf("%s, %s port, %q: %q", when, port, args, got)
+							t.Errorf("%s, %s port: %q returned %q, want 1", when, port, args, got)
 						}
 						keys++
 					}
 				}
 				if n, err := plain.DBSize(t.Context()).Result(); n != int64(keys) {
-					t.Errorf("%s: %d keys, want %d (%v)", when, n, keys, err)
+					t.Errorf("%s: DBSIZE = %d, want %d (error: %v)", when, n, keys, err)
 				}
 			}
 			sendAll("first attempt")
@@ -162,7 +162,8 @@ func TestEval_WhoseFirstKeyVariesIsNotExecutedAgain(t *testing.T) {
 			}
 			for range 8 {
 				if got := send(wire.CommandRetry, script); got != ":1" && !strings.Contains(got, "earlier attempt") {
-					t.Errorf("%s, retry: %q", varying, got)
+					t.Errorf("retry of the script that uses %s = %q, want 1 or an error about an earlier attempt",
+						varying, got)
 				}
 			}
 		}
@@ -170,10 +171,10 @@ func TestEval_WhoseFirstKeyVariesIsNotExecutedAgain(t *testing.T) {
 		// executed, because its first attempt never arrived.
 		sequence++
 		if got := send(wire.CommandRetry, "redis.call('GET', 'k') redis.call('TIME') return redis.call('INCR', 'k')"); got != ":1" {
-			t.Errorf("TIME after the first key: %q", got)
+			t.Errorf("retry of a script that calls TIME after its first key = %q, want 1", got)
 		}
 		if n, err := plain.DBSize(t.Context()).Result(); n != int64(sequence) {
-			t.Errorf("%d scripts have written %d keys (%v)", sequence, n, err)
+			t.Errorf("%d scripts wrote %d keys (error: %v), want one key each", sequence, n, err)
 		}
 	})
 }

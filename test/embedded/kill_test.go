@@ -117,7 +117,7 @@ func TestKill_LosesNothingAcknowledged(t *testing.T) {
 			}
 			t.Logf("%d kills, %d acknowledged rounds of SET, INCR and MSET, none lost", kills, total)
 			if total < int64(kills) {
-				t.Errorf("only %d rounds were acknowledged: the load was no load", total)
+				t.Errorf("only %d rounds were acknowledged, want at least one per kill", total)
 			}
 		})
 	}
@@ -189,16 +189,19 @@ func checkPromises(t *testing.T, addr string, promises []promise, round int) {
 		a := get(fmt.Sprintf("{pair-%d}a", i))
 		b := get(fmt.Sprintf("{pair-%d}b", i))
 		if register < acked || register > sent {
-			t.Errorf("start %d, worker %d: register is %d; acknowledged %d, sent %d", round, i, register, acked, sent)
+			t.Errorf("start %d, worker %d: register = %d, want between %d (acknowledged) and %d (sent)",
+				round, i, register, acked, sent)
 		}
 		if a != b {
-			t.Errorf("start %d, worker %d: MSET half applied: %d and %d", round, i, a, b)
+			t.Errorf("start %d, worker %d: MSET was partially applied: its keys hold %d and %d", round, i, a, b)
 		}
 		if a < acked || a > sent {
-			t.Errorf("start %d, worker %d: pair is %d; acknowledged %d, sent %d", round, i, a, acked, sent)
+			t.Errorf("start %d, worker %d: pair = %d, want between %d (acknowledged) and %d (sent)",
+				round, i, a, acked, sent)
 		}
 		if low, high := promises[i].increments.Load(), promises[i].tried.Load(); counter < low || counter > high {
-			t.Errorf("start %d, worker %d: counter is %d; %d increments acknowledged, %d sent", round, i, counter, low, high)
+			t.Errorf("start %d, worker %d: counter = %d, want between %d (acknowledged) and %d (sent)",
+				round, i, counter, low, high)
 		}
 	}
 }

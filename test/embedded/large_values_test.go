@@ -72,7 +72,8 @@ func TestLargeValues_AnAnnouncedSizeAllocatesNothing(t *testing.T) {
 		c.WantNext("+PONG")
 	}
 	if got := (allocatedBytes() - before) / connections; got > announced/3 {
-		t.Errorf("a connection that sent %d of %d announced bytes made the server allocate %d", sent, announced, got)
+		t.Errorf("a connection that sent %d of %d announced bytes made the server allocate %d bytes, want "+
+			"at most a third of the announced size", sent, announced, got)
 	}
 }
 

@@ -88,22 +88,22 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 			t.Errorf("the report is about the node %s, want %s", report.Sources[0].Node, name)
 		}
 		if _, err := os.Stat(to); err == nil {
-			t.Error("a report writes something")
+			t.Error("a dry run created the target directory")
 		}
 		if _, err := recoverLastCopy(t, to, from); err != nil {
 			t.Fatal(err)
 		}
 		if !maps.Equal(before, contents(t, from)) {
-			t.Error("the copy has changed")
+			t.Error("RecoverLastCopy modified the source directory")
 		}
 		if _, err := recoverLastCopy(t, to, from); err == nil {
-			t.Error("a directory with data is overwritten")
+			t.Error("RecoverLastCopy into a directory that contains data succeeded, want an error")
 		}
 
 		for range 2 { // the second iteration checks a restart
 			n := vegadbtest.Start(t, onDisk(to, ""))
 			if n.Facts().Node.ClusterID == former {
-				t.Error("it is still the old cluster")
+				t.Error("the recovered node has the old cluster ID, want a new one")
 			}
 			db, err := client.Open(ctx, client.Options{Dial: bubble.Dialer(t), Addresses: []string{n.Addr()}})
 			if err != nil {
@@ -111,11 +111,11 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 			}
 			for _, key := range keys {
 				if value, err := db.Get(ctx, key); err != nil || string(value) != "value of "+key {
-					t.Errorf("%s is %q, %v", key, value, err)
+					t.Errorf("Get(%s) = %q, %v; want the original value", key, value, err)
 				}
 			}
 			if version, err := db.Put(ctx, keys[0], []byte("value of "+keys[0])); err != nil || version <= versions[keys[0]] {
-				t.Errorf("a new write has version %d after %d, %v", version, versions[keys[0]], err)
+				t.Errorf("a new write has version %d, want more than %d (error: %v)", version, versions[keys[0]], err)
 			}
 			db.Close()
 			vegadbtest.Stop(t, n)
@@ -145,7 +145,7 @@ func TestLastCopy_HasTheNewestUsersSettingsAndFunctions(t *testing.T) {
 			t.Fatalf("RecoverLastCopy = %+v, %v; want the users of %s, with nothing lost", report, err, current)
 		}
 		if !maps.Equal(before[0], contents(t, stale)) || !maps.Equal(before[1], contents(t, current)) {
-			t.Error("an input has changed")
+			t.Error("RecoverLastCopy modified a source directory")
 		}
 		recovered := resptest.Dial(t, vegadbtest.Start(t, onDisk(to, "")).Addr())
 		recovered.Want("-WRONGPASS...", "AUTH ops old")
@@ -161,7 +161,7 @@ func TestLastCopy_ExplainsWrongPathsAndCountsLikeDBSize(t *testing.T) {
 		wantRefusal := func(text, to string, from ...string) {
 			t.Helper()
 			if _, err := recoverLastCopy(t, to, from...); err == nil || !strings.Contains(err.Error(), text) {
-				t.Errorf("recover %s to %q: %v, want %q", from, to, err, text)
+				t.Errorf("recovering %s to %q returned %v, want an error containing %q", from, to, err, text)
 			}
 		}
 		parent := t.TempDir()
@@ -177,7 +177,7 @@ func TestLastCopy_ExplainsWrongPathsAndCountsLikeDBSize(t *testing.T) {
 		}
 		link := filepath.Join(parent, "link")
 		if err := os.Symlink(dir, link); err != nil {
-			t.Skip("no symbolic links:", err)
+			t.Skip("symbolic links are not supported:", err)
 		}
 		wantRefusal("named twice", "", dir, link)
 		wantRefusal("must not change", filepath.Join(link, "new"), dir)

@@ -51,7 +51,7 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 				before := hits()
 				for command := range strings.SplitSeq(commands, "; ") {
 					if reply := c.Do(command); strings.HasPrefix(reply, "-") {
-						t.Fatalf("%s = %q", command, reply)
+						t.Fatalf("%s = %q, want no error", command, reply)
 					}
 				}
 				if got := hits() > before; got != wantLease {
@@ -80,7 +80,8 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 			args := append([]any{"return redis.call('GET', 'k')", 1, "k"}, level...)
 			_, err := native.Do(t.Context(), "EVAL_RO", args...)
 			if got := hits() > before; err != nil || got != (level == nil) {
-				t.Errorf("the Go client's EVAL_RO with the options %v used a lease: %v, error: %v", level, got, err)
+				t.Errorf("the Go client's EVAL_RO with options %v used a lease: %v (error: %v); want a "+
+					"lease only without options", level, got, err)
 			}
 		}
 		check(router, "CONFIG SET read-consistency linearizable", false, reads...)
@@ -95,7 +96,7 @@ func TestFollowerRead_HonorsTheSettingLocal(t *testing.T) {
 		follower := nodes[slices.IndexFunc(nodes, func(n *vegadb.Node) bool { return n.Facts().Node.Led == 0 })]
 		resptest.Dial(t, follower.Addr()).Want(nil, "GET k")
 		if reads := follower.Facts().Cluster.Reads; reads.ByLevel["local"] == 0 || reads.AtFollower != 0 {
-			t.Errorf("the follower counts the reads %+v, want a local read that has not asked the leader", reads)
+			t.Errorf("the follower's read counters are %+v, want a local read that did not contact the leader", reads)
 		}
 	})
 }

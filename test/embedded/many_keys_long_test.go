@@ -84,7 +84,7 @@ func longestWait(t *testing.T, slow, other *resptest.Client, lines, writes []str
 			}
 			tooLarge := strings.Contains(reply, "size of a log record") || strings.Contains(reply, "may or may not")
 			if (reply[0] == '-' || resptest.Lost(reply)) && !tooLarge {
-				t.Errorf("%.60q gets %.200s", line, reply)
+				t.Errorf("%.60q returned %.200s, want no error", line, reply)
 			}
 		}
 	}()
@@ -155,7 +155,7 @@ func checkDelay(t *testing.T, slow, other *resptest.Client, form, writes []strin
 		// Send PING instead of writes, which would cause conflicts and add the time of further
 		// attempts.
 		if _, total := longestWait(t, slow, other, form, []string{"PING"}); total > mostForWrite {
-			t.Errorf("the request takes %v, want at most %v", total, mostForWrite)
+			t.Errorf("the request took %v, want at most %v", total, mostForWrite)
 		}
 		return
 	}
@@ -166,5 +166,5 @@ func checkDelay(t *testing.T, slow, other *resptest.Client, form, writes []strin
 			return
 		}
 	}
-	t.Errorf("each attempt has delayed a write for more than %v", mostWait)
+	t.Errorf("every attempt delayed a write by more than %v", mostWait)
 }

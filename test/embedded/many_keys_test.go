@@ -176,7 +176,7 @@ func TestManyKeys_OfABlockingCommandAreLockedInGroups(t *testing.T) {
 			table := observeWaits(func(args [][]byte) {
 				observed.Store(true)
 				if n := bytes.Count(bytes.Join(args, nil), []byte(keys.tag)); n > command.KeysPerLock {
-					t.Errorf("%s locks %d keys together, want at most %d", args[0], n, command.KeysPerLock)
+					t.Errorf("%s locked %d keys together, want at most %d", args[0], n, command.KeysPerLock)
 				}
 			})
 			c := dialRESP3(t, startPort(t, port, keys.tag, withCommands(t, table)))
@@ -190,7 +190,7 @@ func TestManyKeys_OfABlockingCommandAreLockedInGroups(t *testing.T) {
 					t.Errorf("%s returned %.100q, want a timeout", spec.Name, reply)
 				}
 				if !observed.Swap(false) {
-					t.Errorf("%s has not looked at its keys", spec.Name)
+					t.Errorf("%s never checked its keys", spec.Name)
 				}
 			}
 		})
@@ -246,7 +246,7 @@ func TestManyKeys_AreReadAtOneMoment(t *testing.T) {
 			t.Fatalf("MGET returned %.100q, want %d values", values, n)
 		}
 		if got := sample(values); slices.Min(got) != slices.Max(got) {
-			t.Fatalf("keys that are always written together have the values %q", got)
+			t.Fatalf("keys that are always written together have the values %q, want equal values", got)
 		}
 	}
 }
@@ -255,7 +255,7 @@ func TestManyKeys_AreReadAtOneMoment(t *testing.T) {
 func writeTogether(t *testing.T, c *resptest.Client, keys []string) {
 	write := func(command ...any) {
 		if reply := c.Do(command...); !resptest.Match(reply, resptest.Any) {
-			t.Errorf("%v returned %q", command, reply)
+			t.Errorf("%v returned %q, want no error", command, reply)
 		}
 	}
 	const roundsPerPhase = 30

@@ -84,10 +84,10 @@ func sendAll(c *resptest.Client, request string) (reply string) {
 func checkAtTheLimit(t *testing.T, c *resptest.Client) {
 	for _, row := range atTheLimit {
 		if got := sendAll(c, refill); got != "+OK\r\n" {
-			t.Fatalf("a script with allow-oom: %q", got)
+			t.Fatalf("the allow-oom refill script returned %q, want OK", got)
 		}
 		if got := sendAll(c, row.request); shortReply(got) != row.want {
-			t.Errorf("%q: %q, want %s", row.request, got, row.want)
+			t.Errorf("%q = %q, want %s", row.request, got, row.want)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func fillMemory(t *testing.T, c *resptest.Client) {
 	const keys = 64
 	for i := range keys {
 		if got := c.Do("SET", fmt.Sprint("filler", i), strings.Repeat("x", fillerBytes/keys)); got != "+OK\r\n" {
-			t.Fatal(got)
+			t.Fatalf("SET = %q, want OK", got)
 		}
 	}
 }
@@ -155,11 +155,11 @@ func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
 			element := strings.Repeat("x", 16<<10)
 			for added := 0; shortReply(proxy.Do("EVAL", grow, "1", "l", element)) != "-OOM"; added += len(element) {
 				if added > fillerBytes {
-					t.Fatalf("scripts have added %d bytes above the limit", added)
+					t.Fatalf("scripts added %d bytes above the limit without an OOM error", added)
 				}
 			}
 			if got := proxy.Do("EVAL", "return redis.call('DEL', 'l')", "1", "l"); got != ":1\r\n" {
-				t.Errorf("a script that only deletes: %q", got)
+				t.Errorf("a script that only deletes returned %q, want 1", got)
 			}
 		})
 	})

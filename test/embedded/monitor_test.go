@@ -65,22 +65,23 @@ func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testi
 			add("EXEC")
 			got := monitored(t, addr, quoted.Replace(strings.Join(sent, "\r\n")))
 			if got, want := strings.Join(got, "\n"), strings.Join(want, "\n"); got != want {
-				t.Errorf("%s\n\nwant\n%s", got, want)
+				t.Errorf("MONITOR printed:\n%s\n\nwant:\n%s", got, want)
 			}
 
 			got = monitored(t, addr, "WATCH k0", "INCR k0", "MULTI", "INCR k1", "EXEC")
 			if got := strings.Join(got, " "); !strings.HasSuffix(got, "[2] MULTI [2] EXEC") {
-				t.Errorf("a transaction that has not run: %s", got)
+				t.Errorf("MONITOR printed %s for an aborted transaction, want only MULTI and EXEC", got)
 			}
 
 			got = monitored(t, addr, `EVAL "redis.pcall('MIGRATE', 'host', 1, 'k', 0, 1, 'AUTH', 'pass' .. 'word')" 0`)
 			if len(got) != 1 {
-				t.Errorf("a command that scripts may not call: %s", got)
+				t.Errorf("MONITOR printed %s for a command that scripts may not call, want only the EVAL", got)
 			}
 
 			got = monitored(t, addr, `EVAL "for i = 1, 9 do redis.call('ECHO', string.rep('x', 300000)) end" 0`)
 			if len(got) != 5 || !strings.HasSuffix(got[4], "the rest is left out)") {
-				t.Errorf("%d lines for a script above the limit", len(got))
+				t.Errorf("MONITOR printed %d lines for a script above the limit, want 5, the "+
+					"last one truncated", len(got))
 			}
 		}
 	})

@@ -33,7 +33,7 @@ func TestNode_PartitionsShownAreThoseOfTheDirectory(t *testing.T) {
 			node := vegadbtest.Start(t, durable(dir, "never"), func(c *vegadb.Config) { c.Partitions = tc.partitions })
 			got, err := redisClient(t, node).ConfigGet(t.Context(), "partitions").Result()
 			if err != nil || got["partitions"] != tc.want || node.Facts().Node.Partitions != 5 {
-				t.Errorf("configured %d: CONFIG GET says %v, %v", tc.partitions, got, err)
+				t.Errorf("configured with %d partitions: CONFIG GET = %v, %v; want 5", tc.partitions, got, err)
 			}
 			vegadbtest.Stop(t, node)
 		}
@@ -66,16 +66,16 @@ func TestLargestValue_CanBeWritten(t *testing.T) {
 			db := redisClient(t, node)
 			for _, fill := range []string{"a", "b", "c"} {
 				if err := db.Set(t.Context(), "key", strings.Repeat(fill, largest), 0).Err(); err != nil {
-					t.Fatalf("a value of %d bytes: %v", largest, err)
+					t.Fatalf("SET with a value of %d bytes failed: %v", largest, err)
 				}
 			}
 			if err := db.Set(t.Context(), "key", strings.Repeat("d", largest+1), 0).Err(); err == nil {
-				t.Error("a value above the limit was taken")
+				t.Error("SET with a value above the limit succeeded, want an error")
 			}
 			vegadbtest.Stop(t, node)
 			got, err := redisClient(t, start()).Get(t.Context(), "key").Result()
 			if err != nil || got != strings.Repeat("c", largest) {
-				t.Errorf("after a restart: %d bytes, %v", len(got), err)
+				t.Errorf("after a restart, GET returned %d bytes, %v; want the last value written", len(got), err)
 			}
 		})
 	}

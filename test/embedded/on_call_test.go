@@ -97,7 +97,8 @@ func TestRefusedWrites_AreInTheStatusAndOnceInTheLog(t *testing.T) {
 				m.wantProblem("")
 				for _, cause := range []string{wire.CauseMemory, wire.CausePause} {
 					if starts, ends := count("cause="+cause+" why="), count("cause="+cause+"\n"); starts != 1 || ends != 1 {
-						t.Errorf("the log has %d starts and %d ends of the cause %s, want one each", starts, ends, cause)
+						t.Errorf("the log has %d start and %d end messages for the cause %s, want one of each",
+							starts, ends, cause)
 					}
 				}
 			})
@@ -140,7 +141,7 @@ func TestRefusedWrites_OtherNodesCanBeTheCause(t *testing.T) {
 		m.kill(2)
 		time.Sleep(20 * time.Second)
 		if count("cause="+wire.CauseQuorum) == 0 {
-			t.Error("the log does not mention the lost majority")
+			t.Error("the log does not report the loss of the majority")
 		}
 	})
 }
@@ -172,7 +173,7 @@ func TestSlowRequests_OfAllNodesAppearOnceWithTheirRuns(t *testing.T) {
 		got := map[string]int{}
 		for _, r := range collect().Requests {
 			if len(r.Keys) != 1 || r.Attempts != 1 || *r.Waiting < 0.1 {
-				t.Fatalf("got %+v, want one key, one attempt and a long wait", r)
+				t.Fatalf("slow request = %+v, want one key, one attempt and a long wait", r)
 			}
 			got[fmt.Sprint(r.Command, r.Scripts, r.Keys[0].Name)]++
 		}

@@ -72,15 +72,15 @@ func testAnyCommandInATransaction(t *testing.T, ports []*redis.Client) {
 		}
 		replies, err := tx.Exec(ctx)
 		if err != nil {
-			t.Fatalf("port %d: %v", i, err)
+			t.Fatalf("port %d: the transaction failed: %v", i, err)
 		}
 		for n, reply := range replies {
 			if got := fmt.Sprint(reply.(*redis.Cmd).Val()); got != steps[n][1] {
-				t.Errorf("port %d, step %d: %v, want %s", i, n, reply, steps[n][1])
+				t.Errorf("port %d, step %d: got %v, want %s", i, n, reply, steps[n][1])
 			}
 		}
 		if left := c.Keys(ctx, "*").Val(); !slices.Equal(left, []string{"old"}) {
-			t.Errorf("port %d: left are %v", i, left)
+			t.Errorf("port %d: the remaining keys are %v, want only old", i, left)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func testScanInAScript(t *testing.T, c *redis.Client) {
 		until cursor == '0'
 		return n`, nil).Int()
 	if left := c.Keys(ctx, "cache:*").Val(); n != 500 || err != nil || len(left) > 0 {
-		t.Errorf("%d keys deleted, %d left, %v", n, len(left), err)
+		t.Errorf("the script deleted %d keys and left %d (error: %v), want 500 and 0", n, len(left), err)
 	}
 }
 
@@ -118,7 +118,7 @@ func testNoPhantoms(t *testing.T, ports []*redis.Client) {
 	for range 10 {
 		missed, err := ports[1].Eval(ctx, "local n = #redis.call('KEYS', 'row:*') for i = 1, 100000 do end return redis.call('INCRBY', 'rows', 0) - n", nil).Int()
 		if missed != 0 || err != nil {
-			t.Errorf("KEYS has missed %d rows: %v", missed, err)
+			t.Errorf("KEYS missed %d rows (error: %v), want 0", missed, err)
 		}
 	}
 	done.Store(true)
@@ -131,7 +131,7 @@ func soon(t *testing.T, want string, ask func() string) {
 	t.Helper()
 	suite.EventuallySucceeds(t, func() error {
 		if got := ask(); got != want {
-			return fmt.Errorf("%s, want %s", got, want)
+			return fmt.Errorf("got %s, want %s", got, want)
 		}
 		return nil
 	})
@@ -168,7 +168,7 @@ func testKillAtAnyPort(t *testing.T, ports []*redis.Client) {
 			return fmt.Sprint(len(done))
 		})
 		if err := <-done; !strings.Contains(fmt.Sprint(err), "killed by user") {
-			t.Errorf("the script: %v", err)
+			t.Errorf("the script returned %v, want an error that it was killed", err)
 		}
 	}
 }

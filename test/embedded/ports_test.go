@@ -166,7 +166,7 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 			}
 		}
 		if text := log.String(); strings.Count(text, `WARN msg="the Redis Cluster port stays closed`) != 1 {
-			t.Errorf("the log: %s", text)
+			t.Errorf("the log should warn exactly once that the port stays closed, got: %s", text)
 		}
 		mustSay(t, "a port in use", refused(t, at("127.0.0.2:7030", "127.0.0.1:7100")), "--redis-cluster-addr 127.0.0.1:7100")
 		mustSay(t, "an open port", refused(t, at("127.0.0.2:7030", "0.0.0.0:7101")), "redis-cluster-addr", "no password")
@@ -267,7 +267,8 @@ func TestInfo_NoFieldRepeatsOrHidesAFieldOfRedis(t *testing.T) {
 				name := match[1]
 				hides := slices.ContainsFunc(ofRedis, func(other string) bool { return strings.HasSuffix(name, other) })
 				if (seen[name] && name != "module") || (hides && !slices.Contains(ofRedis, name)) {
-					t.Errorf("INFO at %s repeats the field %s, or it ends with the name of a field of Redis", addr, name)
+					t.Errorf("INFO at %s: the field %s is a duplicate or ends with the name "+
+						"of a Redis field", addr, name)
 				}
 				seen[name] = true
 			}
@@ -294,7 +295,7 @@ func TestClientPause_StopsNativeWritesAtNodesAndRouters(t *testing.T) {
 				admin.Want("+OK", "SET k old")
 				admin.Want("+OK", "CLIENT PAUSE 60000 WRITE")
 				if _, err := db.Get(t.Context(), "k"); err != nil {
-					t.Errorf("Get at %s during the pause: %v", addr, err)
+					t.Errorf("Get at %s failed during the pause: %v", addr, err)
 				}
 				done := make(chan error)
 				go func() { done <- write() }()
@@ -302,7 +303,7 @@ func TestClientPause_StopsNativeWritesAtNodesAndRouters(t *testing.T) {
 				admin.Want("old", "GET k")
 				admin.Want("+OK", "CLIENT UNPAUSE")
 				if err := <-done; err != nil {
-					t.Errorf("%s at %s after the pause: %v", name, addr, err)
+					t.Errorf("%s at %s failed after the pause: %v", name, addr, err)
 				}
 				admin.Want("new", "GET k")
 			}
@@ -324,7 +325,7 @@ func TestHello_RejectsOnlyRoutersOfOldReleases(t *testing.T) {
 		_, _ = conn.Write(hello.Append(nil)) // a failure shows up in the read below
 		reply := make([]byte, wire.HelloPreamble+1)
 		if _, err := io.ReadFull(conn, reply); err != nil || wire.Status(reply[wire.HelloPreamble]) != want {
-			t.Errorf("the hello of %s returned %v, %v, want the status %v", name, reply, err, want)
+			t.Errorf("the handshake as %s returned %v, %v; want the status %v", name, reply, err, want)
 		}
 	}
 }
@@ -378,7 +379,7 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 					got = append(got, resptest.Words(busy.Receive()))
 				}
 				if want := fmt.Sprintf("[%d OK QUEUED QUEUED %d %[2]d %[2]d %[2]d]", 2*n, n); fmt.Sprint(got) != want {
-					t.Errorf("%q, want %s", got, want)
+					t.Errorf("the busy connection received %q, want %s", got, want)
 					return
 				}
 				select {
@@ -409,7 +410,7 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 		reader.WantMessages("{a}stream 1-1 f v")
 		dialRESP3(t, g.Addrs()[2]).WantWords("1", "PUBLISH news hello")
 		listener.WantMessages("message news hello")
-		suite.Eventually(t, "the cache drops a", func() bool {
+		suite.Eventually(t, "key a is invalidated", func() bool {
 			cache.Words("PING")
 			return slices.Contains(cache.Pushes, "invalidate a") || slices.Contains(cache.Pushes, "invalidate nil")
 		})

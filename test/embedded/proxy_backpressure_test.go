@@ -123,7 +123,7 @@ func TestProxy_LetsNoWriteOvertakeAReadThatWaitsForTheClient(t *testing.T) {
 		time.Sleep(time.Second)
 		for i := range pipelineRounds {
 			if got, want := strings.Count(conn.Receive(), "x"), i/largeKeys; got != want {
-				t.Fatalf("read %d has seen %d writes, want %d", i, got, want)
+				t.Fatalf("read %d saw %d writes, want %d", i, got, want)
 			}
 			conn.Receive()
 		}
@@ -141,7 +141,7 @@ func TestProxy_ServesOthersWhileClientsNeverRead(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if got := resptest.Dial(t, router).Do("INCR", "n"); got != ":1\r\n" {
-			t.Errorf("INCR of another client got %q, want 1", got)
+			t.Errorf("INCR from another client = %q, want 1", got)
 		}
 	})
 }
@@ -159,7 +159,7 @@ func TestProxy_ReturnsLargeValuesToANativeClientAfterSmallOnes(t *testing.T) {
 			readers.Go(func() {
 				value, err := c.Get(t.Context(), fmt.Sprint("large", i%largeKeys))
 				if err != nil || string(value) != largeValue(i) {
-					t.Errorf("read %d got %d bytes and the error %v, want the value", i, len(value), err)
+					t.Errorf("read %d returned %d bytes and the error %v, want the value", i, len(value), err)
 				}
 			})
 		}

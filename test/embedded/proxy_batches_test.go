@@ -36,7 +36,7 @@ func expectPipeline(c *resptest.Client, steps ...string) {
 	c.SendAll(lines...)
 	for i := 0; i < len(steps); i += 2 {
 		if got := resptest.Words(c.Receive()); !strings.HasPrefix(got+" ", steps[i+1]+" ") {
-			c.T.Fatalf("command %d, %s: %q, want %q", i/2+1, steps[i], got, steps[i+1])
+			c.T.Fatalf("command %d, %s = %q, want prefix %q", i/2+1, steps[i], got, steps[i+1])
 		}
 	}
 }
@@ -109,7 +109,8 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 						}
 						entries = max(entries, 0) // a batch need not write to every partition
 						if batches+entries > 10 {
-							t.Errorf("port %d, %s: %d batches and %d other entries", port, name, batches, entries)
+							t.Errorf("port %d, %s: %d batches and %d other entries, want at most 10 in total",
+								port, name, batches, entries)
 						}
 					}
 				}
@@ -173,14 +174,15 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 		expect := func(req wire.Request, want wire.Status) {
 			t.Helper()
 			var reply wire.Response
-			suite.Eventually(t, "the coordinator answers", func() bool {
+			suite.Eventually(t, "the coordinator replies", func() bool {
 				done := make(receiver, 1)
 				rawclient.Of(proxy).Send(0, 0, &req, &reply, done)
 				return <-done == nil && (reply.Status == wire.OK || reply.Status == wire.Busy)
 			})
 			body := map[wire.Status]string{wire.OK: ":1\r\n", wire.Busy: "the predecessor was not executed"}[want]
 			if reply.Status != want || !strings.HasPrefix(string(reply.Body), body) {
-				t.Fatalf("write %d: %v, %q", req.Sequence, reply.Status, reply.Body)
+				t.Fatalf("write %d returned %v, %q; want %v, %q",
+					req.Sequence, reply.Status, reply.Body, want, body)
 			}
 		}
 		expect(second, wire.Busy)
@@ -210,7 +212,7 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 		reply := wire.Response{}
 		if err := rawclient.Of(proxy).ForwardAgain(t.Context(), 0, &read, &reply); err != nil ||
 			string(reply.Body) != "$1\r\n1\r\n" {
-			t.Errorf("a repeated read: %v, %q, %v", reply.Status, reply.Body, err)
+			t.Errorf("the retried read returned %v, %q, %v; want 1", reply.Status, reply.Body, err)
 		}
 	})
 }
@@ -240,7 +242,8 @@ func TestStream_RepeatedReadGetsItsLargeReply(t *testing.T) {
 				var reply wire.Response
 				err := rawclient.Of(proxy).ForwardAgain(t.Context(), partition, &read, &reply)
 				if err != nil || !strings.Contains(string(reply.Body), value) {
-					t.Errorf("flags %d, attempt %d: %v, %.80q, %v", flags, attempt+1, reply.Status, reply.Body, err)
+					t.Errorf("flags %d, attempt %d: got %v, %.80q, %v; want the value",
+						flags, attempt+1, reply.Status, reply.Body, err)
 				}
 			}
 		}
@@ -262,7 +265,7 @@ func TestPipeline_LocalReadBehindAScriptNeedsNoLeader(t *testing.T) {
 		}
 		c.SendAll(`EVAL "return redis.call('INCR', KEYS[1])" 1 b`, "GET a")
 		if script, read := c.Receive(), resptest.Words(c.Receive()); script[0] != '-' || read != "1" {
-			t.Errorf("%q, then %q", script, read)
+			t.Errorf("the script returned %q and the read %q, want an error and 1", script, read)
 		}
 	})
 }
@@ -287,7 +290,7 @@ func TestPipeline_OfScriptsOnManyPartitionsReportsEachMiss(t *testing.T) {
 			for len(missing) > 0 {
 				push := listener.Receive()
 				if resptest.Lost(push) {
-					t.Fatalf("%s: no %v", addr, missing)
+					t.Fatalf("%s: never received %v", addr, missing)
 				}
 				delete(missing, resptest.Words(push))
 			}

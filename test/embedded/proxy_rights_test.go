@@ -55,7 +55,7 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 	}
 	t.Cleanup(func() {
 		if err := cluster.Close(context.Background()); err != nil {
-			t.Errorf("close: %v", err)
+			t.Errorf("closing the cluster failed: %v", err)
 		}
 	})
 	node := cluster.Nodes()[0]
@@ -85,13 +85,13 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 				want = "-CROSSSLOT"
 			}
 			if reply := across.Do(command); !strings.HasPrefix(reply, want) {
-				t.Errorf("%s port: %s: %s, want %s", port, command, reply, want)
+				t.Errorf("%s port: %s = %s, want %s", port, command, reply, want)
 			}
 		}
 		dial(node.Addr(), "root").Want(0, "EXISTS other")
 
 		if resptest.Match(resptest.Dial(t, addr).Do("PING"), "+PONG") {
-			t.Errorf("%s port: answers without TLS", port)
+			t.Errorf("%s port: PING succeeded without TLS, want an error", port)
 		}
 		for _, refused := range []struct{ user, command, want string }{
 			{"", "GET shop:1", "-NOAUTH"}, {"", "AUTH viewer wrong", "-WRONGPASS"},
@@ -99,7 +99,8 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 			{"shop", "SET other x", "-NOPERM"}, {"shop", "GET other", "-NOPERM"}, {"shop", "MGET shop:1 other", "-NOPERM"}, {"shop", "FLUSHALL", "-NOPERM"},
 		} {
 			if reply := dial(addr, refused.user).Do(refused.command); !strings.HasPrefix(reply, refused.want) {
-				t.Errorf("%s port, user %q: %s: %s, want %s", port, refused.user, refused.command, reply, refused.want)
+				t.Errorf("%s port, user %q: %s = %s, want %s",
+					port, refused.user, refused.command, reply, refused.want)
 			}
 		}
 	}
@@ -120,7 +121,7 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 			reply = elements[0]
 		}
 		if !resptest.Match(reply, q.want+"...") {
-			t.Errorf("client port, user %q: %s: %s, want %s", q.user, q.command, reply, q.want)
+			t.Errorf("client port, user %q: %s = %s, want %s", q.user, q.command, reply, q.want)
 		}
 	}
 

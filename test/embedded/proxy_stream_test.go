@@ -55,7 +55,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 					for _, reply := range replies {
 						got, err := reply.Int()
 						if (err != nil && err != redis.Nil) || got < last || (writes && got != last+1) {
-							t.Errorf("%v after %d", reply, last)
+							t.Errorf("got %v after the value %d, want the values in order", reply, last)
 							return
 						}
 						last = got
@@ -87,7 +87,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 			from := rounds.Load()
 			suite.EventuallySucceeds(t, func() error {
 				if rounds.Load() < from+30 && !t.Failed() {
-					return fmt.Errorf("%d pipelines were answered", rounds.Load()-from)
+					return fmt.Errorf("only %d of 30 pipelines have completed", rounds.Load()-from)
 				}
 				return nil
 			})
@@ -97,7 +97,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 			work()
 			request := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, members[i%len(members)].ID, i%2)
 			if _, err := admin.Admin(t.Context(), request); err != nil {
-				t.Logf("transfer %d: %v", i, err) // the cluster also moves leaders on its own
+				t.Logf("transfer %d failed: %v", i, err) // the cluster also moves leaders on its own
 			}
 		}
 		suite.EventuallySucceeds(t, func() error {
@@ -152,7 +152,8 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 					a, _ := earlier.Int() // 0 before the first write
 					b, _ := later.Int()
 					if a < b || (err != nil && err != redis.Nil) {
-						t.Errorf("%v, then %v", later, earlier)
+						t.Errorf("read %v and then %v, want the second value to be at least the first",
+							later, earlier)
 						return
 					}
 				}
@@ -160,12 +161,13 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 		}
 		work := func() {
 			from := rounds.Load()
-			suite.Eventually(t, "pipelines are answered", func() bool { return rounds.Load() >= from+6 || t.Failed() })
+			suite.Eventually(t, "more pipelines have completed",
+				func() bool { return rounds.Load() >= from+6 || t.Failed() })
 		}
 		for _, member := range cluster.Nodes()[0].Facts().Cluster.Members {
 			work()
 			if _, err := admin.Admin(ctx, fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":0}`, member.ID)); err != nil {
-				t.Logf("transfer: %v", err) // the node may already be the leader
+				t.Logf("transfer failed: %v", err) // the node may already be the leader
 			}
 		}
 		suite.EventuallySucceeds(t, func() error {
@@ -197,7 +199,8 @@ func TestPipeline_ReadsLargeValuesBetweenWrites(t *testing.T) {
 		b := pipe.Get(ctx, "b")
 		pipe.Del(ctx, "b")
 		if _, err := pipe.Exec(ctx); err != nil || len(a.Val()) != size || len(b.Val()) != size {
-			t.Errorf("%d and %d bytes: %v", len(a.Val()), len(b.Val()), err)
+			t.Errorf("the GETs returned %d and %d bytes (error: %v), want %d each",
+				len(a.Val()), len(b.Val()), err, size)
 		}
 	})
 }
@@ -225,7 +228,7 @@ func TestBLPop_AtTheLeaderSurvivesATransfer(t *testing.T) {
 				})
 			}
 			if _, err := admin.Admin(ctx, fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":0}`, member.ID)); err != nil {
-				t.Logf("transfer: %v", err) // the node may already be the leader
+				t.Logf("transfer failed: %v", err) // the node may already be the leader
 			}
 			if err := pusher.RPush(ctx, "jobs", 1, 2, 3).Err(); err != nil {
 				t.Error(err)
@@ -256,7 +259,7 @@ func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
 			for _, reply := range replies {
 				count++
 				if reply.(*redis.Cmd).Val() != count {
-					t.Fatalf("%v, want %d", reply, count)
+					t.Fatalf("got %v, want %d", reply, count)
 				}
 			}
 		}

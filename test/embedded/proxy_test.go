@@ -68,7 +68,7 @@ func checkScanByType(t *testing.T, node *vegadb.Node) {
 			found += key
 		}
 		if found != want {
-			t.Errorf("SCAN with TYPE %s finds %q, want %q", kind, found, want)
+			t.Errorf("SCAN with TYPE %s found %q, want %q", kind, found, want)
 		}
 	}
 }

@@ -67,7 +67,7 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 			for i := range 10 {
 				message := fmt.Sprintf("%s %d", port, i)
 				if n, err := publish(message); err != nil || n != int64(len(subscribers)) {
-					t.Fatalf("%s: %d subscribers, %v", message, n, err)
+					t.Fatalf("publishing %s = %d, %v; want %d subscribers", message, n, err, len(subscribers))
 				}
 			}
 			for i, messages := range subscribers {
@@ -75,10 +75,11 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 					select {
 					case got := <-messages:
 						if want := fmt.Sprintf("%s %d", port, n); got.Payload != want || got.Channel != "news" {
-							t.Fatalf("subscriber %d: got %q in %s, want %q", i, got.Payload, got.Channel, want)
+							t.Fatalf("subscriber %d received %q on channel %s, want %q on news",
+								i, got.Payload, got.Channel, want)
 						}
 					case <-ctx.Done():
-						t.Fatalf("subscriber %d has got only %d messages of %s", i, n, port)
+						t.Fatalf("subscriber %d received only %d of the 10 messages from %s", i, n, port)
 					}
 				}
 			}
@@ -103,7 +104,7 @@ func publishBy(c *resptest.Client, form int, args ...any) (count int, err error)
 	replies := c.DoAll(lines...)
 	words := resptest.Strings(replies)
 	if len(words) == 0 {
-		return 0, fmt.Errorf("the reply is %q", replies)
+		return 0, fmt.Errorf("unexpected reply %q", replies)
 	}
 	return strconv.Atoi(words[len(words)-1])
 }
@@ -314,7 +315,8 @@ func TestSubscribe_KeepsItsPlaceInAPipeline(t *testing.T) {
 			got := strings.Join(c.ReceiveN(9), "")
 			inOrder := regexp.MustCompile(`(?s)\nmessage.*\nunsubscribe.*\nsubscribe.*\+OK.*\+PONG`)
 			if !inOrder.MatchString(got) {
-				t.Errorf("at %s: got %q, want the message before the end of its subscription, and PONG last", addr, got)
+				t.Errorf("at %s: got %q, want the message before the unsubscribe "+
+					"confirmation, and PONG last", addr, got)
 			}
 		}
 	})

@@ -86,7 +86,8 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 					}
 				}
 				if added := endOfLog() - before; done < rounds || added > rounds/2 {
-					t.Errorf("%s port, %s: %d reads have added %d entries; last error: %v", port, way, done, added, err)
+					t.Errorf("%s port, %s: %d reads added %d log entries (last error: %v), want 30 reads "+
+						"and few entries", port, way, done, added, err)
 				}
 			}
 		}
@@ -120,7 +121,8 @@ func TestReads_OfAPipelineShareARoundAndAreEachCounted(t *testing.T) {
 		c.SendRaw(resptest.Commands(gets...))
 		c.WantNext(slices.Repeat([]any{"v"}, keys)...)
 		if nowReads, nowRounds := count(); nowReads-reads != keys || nowRounds-rounds > partitions {
-			t.Errorf("%d reads count as %d, with %d rounds", keys, nowReads-reads, nowRounds-rounds)
+			t.Errorf("%d reads were counted as %d and took %d read rounds, want an exact count and at most "+
+				"one round per partition", keys, nowReads-reads, nowRounds-rounds)
 		}
 	})
 }

@@ -73,26 +73,26 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	must(c.Ping(ctx).Err())
 	must(c.Set(ctx, "k", "v", time.Hour).Err())
 	if v, err := c.Get(ctx, "k").Result(); err != nil || v != "v" {
-		t.Fatalf("GET = %q, %v", v, err)
+		t.Fatalf("GET = %q, %v; want v", v, err)
 	}
 	if _, err := c.Get(ctx, "absent").Result(); !errors.Is(err, redis.Nil) {
-		t.Fatalf("GET of an absent key: %v, want redis.Nil", err)
+		t.Fatalf("GET of a missing key returned %v, want redis.Nil", err)
 	}
 	if ttl, err := c.TTL(ctx, "k").Result(); err != nil || ttl <= 0 || ttl > time.Hour {
-		t.Fatalf("TTL = %v, %v", ttl, err)
+		t.Fatalf("TTL = %v, %v; want a positive duration of at most an hour", ttl, err)
 	}
 	if created, err := c.SetNX(ctx, "k", "other", 0).Result(); err != nil || created {
-		t.Fatalf("SETNX on a present key = %v, %v", created, err)
+		t.Fatalf("SETNX on an existing key = %v, %v; want false", created, err)
 	}
 	must(c.MSet(ctx, "{t}a", 1, "{t}b", 2).Err())
 	if v, err := c.MGet(ctx, "{t}a", "{t}b", "{t}c").Result(); err != nil || fmt.Sprint(v) != "[1 2 <nil>]" {
-		t.Fatalf("MGET = %v, %v", v, err)
+		t.Fatalf("MGET = %v, %v; want [1 2 <nil>]", v, err)
 	}
 	if n, err := c.IncrBy(ctx, "n", 41).Result(); err != nil || n != 41 {
-		t.Fatalf("INCRBY = %d, %v", n, err)
+		t.Fatalf("INCRBY = %d, %v; want 41", n, err)
 	}
 	if _, err := c.Incr(ctx, "k").Result(); err == nil || err.Error() != "ERR value is not an integer or out of range" {
-		t.Fatalf("INCR of a word: %v", err)
+		t.Fatalf("INCR on a non-numeric value returned %v, want Redis's error text", err)
 	}
 	results, err := c.Pipelined(ctx, func(p redis.Pipeliner) error {
 		for range 100 {
@@ -103,17 +103,17 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	})
 	must(err)
 	if got := results[100].(*redis.StringCmd).Val(); got != "141" {
-		t.Fatalf("after 100 pipelined INCR: %q", got)
+		t.Fatalf("GET after 100 pipelined INCRs = %q, want 141", got)
 	}
 	keys := map[string]bool{}
 	for key := range c.Scan(ctx, 0, "*", 3).Iterator().Vals(ctx) {
 		keys[key] = true
 	}
 	if len(keys) != 4 {
-		t.Fatalf("SCAN found %v", keys)
+		t.Fatalf("SCAN found %v, want 4 keys", keys)
 	}
 	if n, err := c.Del(ctx, "{t}a", "{t}b", "{t}c").Result(); err != nil || n != 2 {
-		t.Fatalf("DEL = %d, %v", n, err)
+		t.Fatalf("DEL = %d, %v; want 2", n, err)
 	}
 }
 
@@ -129,7 +129,7 @@ func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 				for i := range round * 500 {
 					want := fmt.Sprint(i)
 					if got, err := c.Get(t.Context(), "key-"+want).Result(); err != nil || got != want {
-						t.Fatalf("round %d: key-%s = %q, %v", round, want, got, err)
+						t.Fatalf("round %d: GET key-%s = %q, %v; want the key's number", round, want, got, err)
 					}
 				}
 				_, err := c.Pipelined(t.Context(), func(p redis.Pipeliner) error {

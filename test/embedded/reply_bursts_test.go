@@ -94,7 +94,8 @@ func TestBursts_EveryRemovedJobReachesAWorker(t *testing.T) {
 			received := strings.Contains(reply, job)
 			removed := admin.Int("DEL", fmt.Sprint("job", i)) == 0
 			if received != removed || !(received || mayFail) {
-				t.Errorf("%q returned %.150q, and the job was removed: %v", requests[i], reply, removed)
+				t.Errorf("%q returned %.150q, job removed: %v; want the job to be both returned and removed",
+					requests[i], reply, removed)
 			}
 		}
 	})
@@ -107,7 +108,7 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 		large := strings.Repeat("x", burstJobBytes)
 		conn.Want("+OK", "SET large", large)
 		conn.Want(1, "RPUSH small job")
-		defer suite.Eventually(t, "the end of the stalled clients and their replies", func() bool {
+		defer suite.Eventually(t, "the stalled clients are closed and their replies released", func() bool {
 			// A router does not report this field.
 			_, held, reported := strings.Cut(conn.Do("INFO memory"), "output_held:")
 			return !strings.Contains(conn.Do("CLIENT LIST"), "name=stalled") && (!reported || held[0] == '0')
@@ -130,14 +131,15 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 		const messages = 100
 		conn.Pipeline(slices.Repeat([][]string{{"PUBLISH", "news", strings.Repeat("m", 1000)}}, messages))
 		if last := subscriber.ReceiveN(messages)[messages-1]; resptest.Lost(last) {
-			t.Errorf("a subscriber that reads got %q, want all messages", last)
+			t.Errorf("a subscriber that keeps reading received %q, want all messages", last)
 		}
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("small requests took %v beside clients that do not read", took)
+			t.Errorf("small requests took %v while other clients were stalled, want at most 1s", took)
 		}
 		conn.Want(large, "GET large")
 		if took := time.Since(began); took < netloop.StalledAfter/2 {
-			t.Errorf("a large read took only %v, want it to wait for the buffers of the stalled clients", took)
+			t.Errorf("a large read took only %v, want it to wait until the stalled clients' "+
+				"buffers are released", took)
 		}
 	})
 }

@@ -77,7 +77,7 @@ func (r *revocations) revoke() wire.AdminUsersReply {
 	body, err := db.Admin(r.t.Context(), request.Append(nil), client.WithNode(addrOf(0)))
 	var reply wire.AdminUsersReply
 	if err := errors.Join(err, json.Unmarshal(body, &reply)); err != nil {
-		r.t.Fatalf("replace the users: %v", err)
+		r.t.Fatalf("replacing the users failed: %v", err)
 	}
 	return reply
 }
@@ -137,7 +137,7 @@ func (r *revocations) wantNoAccess(addr, unconfirmed string, fault func()) {
 		c.Timeout = 10 * time.Millisecond
 		for reply := c.Receive(); !resptest.Lost(reply); reply = c.Receive() {
 			if strings.Contains(reply, "secret") || strings.Contains(reply, "\nstolen") {
-				t.Errorf("client %d has received %q, want no effect of a revoked right", i, reply)
+				t.Errorf("client %d received %q through a revoked permission", i, reply)
 			}
 		}
 	}
@@ -156,12 +156,12 @@ func TestRevocation_ReachesASickServer(t *testing.T) {
 		diskHangs         bool
 		incoming          simnet.Path
 	}{
-		"hung disk":                 {addrOf(sickNode), "", true, workingLink},
-		"hung disk and firewall":    {addrOf(sickNode), "node db3", true, firewall},
-		"node that hears nothing":   {addrOf(sickNode), "node db3", false, simnet.Path{Cut: true}},
-		"node with small packets":   {addrOf(sickNode), "node db3", false, smallPackets},
-		"router beside hung disk":   {routerAddr, "", true, workingLink},
-		"router that hears nothing": {routerAddr, "router " + routerAddr, false, simnet.Path{Cut: true}},
+		"hung disk":                    {addrOf(sickNode), "", true, workingLink},
+		"hung disk and firewall":       {addrOf(sickNode), "node db3", true, firewall},
+		"node that receives nothing":   {addrOf(sickNode), "node db3", false, simnet.Path{Cut: true}},
+		"node with a small MTU":        {addrOf(sickNode), "node db3", false, smallPackets},
+		"router and hung disk":         {routerAddr, "", true, workingLink},
+		"router that receives nothing": {routerAddr, "router " + routerAddr, false, simnet.Path{Cut: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRevocations(t, func(_ *testing.T, r *revocations) {
@@ -190,9 +190,9 @@ func TestRevocation_EndsTheAdministrationThatWaitsAtACutOffNode(t *testing.T) {
 		user      string
 		diskHangs bool
 	}{
-		"deleted user":       {"deleted", false},
-		"withdrawn password": {"rotated", false},
-		"hung disk":          {"deleted", true},
+		"deleted user":     {"deleted", false},
+		"revoked password": {"rotated", false},
+		"hung disk":        {"deleted", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRevocations(t, func(t *testing.T, r *revocations) {
@@ -227,7 +227,8 @@ func TestRevocation_ReportsAStoppedNode(t *testing.T) {
 		time.Sleep(revocationTime)
 		reply := r.revoke()
 		if len(reply.Unconfirmed) != 0 || !strings.HasPrefix(strings.Join(reply.Stopped, ""), "node db3") {
-			t.Errorf("%q are unconfirmed and %q stopped, want only db3, as stopped", reply.Unconfirmed, reply.Stopped)
+			t.Errorf("unconfirmed = %q, stopped = %q; want none unconfirmed and db3 stopped",
+				reply.Unconfirmed, reply.Stopped)
 		}
 	})
 }
@@ -279,7 +280,7 @@ func TestRevocation_RoutineChangesDisturbNobody(t *testing.T) {
 		cache.Want("+PONG", "PING") // no invalidation precedes the reply
 		for i, n := range r.nodes {
 			if closed := n.Facts().Server.Closed["killed"]; closed != 0 {
-				t.Errorf("node %d has closed %d connections, want none", i, closed)
+				t.Errorf("node %d closed %d connections, want none", i, closed)
 			}
 		}
 	})
@@ -323,7 +324,7 @@ func TestRemove_ClosesTheConnectionsOfTheNode(t *testing.T) {
 		db := inprocess.Open(t, client.Options{Addresses: []string{addrOf(0)}})
 		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: r.nodes[sickNode].Facts().Node.NodeID}
 		if _, err := db.Admin(t.Context(), remove.Append(nil)); err != nil {
-			t.Fatalf("remove the node: %v", err)
+			t.Fatalf("removing the node failed: %v", err)
 		}
 		suite.Eventually(t, "the node is removed", func() bool { return len(r.status(0).Nodes) == 2 })
 		time.Sleep(500 * time.Millisecond)

@@ -130,7 +130,7 @@ func (z *zones) send(c *resptest.Client, step string) {
 	c.SendAll(commands...)
 	for _, reply := range c.ReceiveN(len(commands)) {
 		if !resptest.Match(reply, resptest.Any) && !strings.HasPrefix(reply, "-NOSCRIPT") {
-			z.t.Errorf("%s returned %q", step, reply)
+			z.t.Errorf("%s returned %q, want no error", step, reply)
 		}
 	}
 }

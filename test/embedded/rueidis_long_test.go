@@ -48,7 +48,7 @@ func exerciseRueidis(t *testing.T, addr string, singleNode bool) {
 					return
 				}
 				if got, err := c.Do(ctx, c.B().Get().Key(key).Build()).ToString(); err != nil || got != value {
-					t.Errorf("%s = %q, %v; want %q", key, got, err, value)
+					t.Errorf("GET %s = %q, %v; want %q", key, got, err, value)
 					return
 				}
 			}
@@ -87,7 +87,7 @@ func testCache(t *testing.T, addr string) {
 		got := ""
 		for deadline := time.Now().Add(10 * time.Second); got != want; {
 			if time.Now().After(deadline) {
-				t.Fatalf("the cache has %q, the server has %q", got, want)
+				t.Fatalf("after 10s, the cache still returns %q, want %q", got, want)
 			}
 			if got, err = cached.DoCache(t.Context(), cached.B().Get().Key("cached").Cache(), time.Minute).ToString(); err != nil {
 				t.Fatal(err)

@@ -72,7 +72,8 @@ func TestScripts_SeeTheTimeAtWhichTheyStarted(t *testing.T) {
 	took := time.Since(before).Milliseconds()
 	seen, _ := strconv.ParseInt(strings.Trim(reply, ":\r\n"), 10, 64)
 	if offset := seen - before.UnixMilli(); offset < 0 || offset > took*9/10 {
-		t.Errorf("TIME returned %q, which is %d ms into a request of %d ms, want its start", reply, offset, took)
+		t.Errorf("TIME returned %q, which is %d ms into a request of %d ms; want the script's start time",
+			reply, offset, took)
 	}
 }
 

@@ -191,7 +191,7 @@ func TestScope_IsDeclaredForEveryCommandWithoutKeys(t *testing.T) {
 		})
 		switch {
 		case spec.Scope == "":
-			t.Errorf("%s has no scope: declare it in its Spec", name)
+			t.Errorf("%s has no scope; declare one in its Spec", name)
 		case spec.Scope == command.ScopeCluster && spec.Access.Changes() && !probed && provenElsewhere[name] == "":
 			t.Errorf("%s changes the cluster, so it needs a scopeProbe", name)
 		}
@@ -270,7 +270,8 @@ func TestScope_IsAsFarAsAChangeReaches(t *testing.T) {
 				got := p.reach(probe, at)
 				for name := range strings.FieldsSeq(probe.proves) {
 					if want := types.Table().Find(name).Scope; got != want {
-						p.t.Errorf("%s at server %d: its scope is %s, but the table says %s", name, at, got, want)
+						p.t.Errorf("%s at server %d: observed scope %s, but the command table declares %s",
+							name, at, got, want)
 					}
 				}
 			}
@@ -348,7 +349,7 @@ func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
 			for _, c := range []*resptest.Client{node, router} {
 				for _, line := range lines {
 					if got := c.Words(line); !strings.HasPrefix(got, "ERR only") || !strings.Contains(got, name) {
-						p.t.Errorf("%s: %q, want an error that names %s", line, got, name)
+						p.t.Errorf("%s = %q, want an error that names %s", line, got, name)
 					}
 				}
 			}
@@ -394,13 +395,13 @@ func TestClientKill_EndsAUsersConnectionsEverywhere(t *testing.T) {
 			shop := p.dialAll("AUTH shop a")
 			for _, line := range []string{"CLIENT KILL USER default", "CLIENT LIST", "CLIENT PAUSE 1"} {
 				if got := shop[poolNodes].Words(line); !strings.HasPrefix(got, "NOPERM") {
-					p.t.Errorf("%s without the right: %q, want NOPERM", line, got)
+					p.t.Errorf("%s without permission = %q, want NOPERM", line, got)
 				}
 			}
 			dialRESP3(p.t, addr).WantWords(strconv.Itoa(len(shop)), "CLIENT KILL USER shop")
 			for i, c := range shop {
 				if got := c.Receive(); !resptest.Lost(got) {
-					p.t.Errorf("the connection to server %d got %q, want its end", i, got)
+					p.t.Errorf("the connection to server %d received %q, want it to be closed", i, got)
 				}
 			}
 		}
@@ -416,7 +417,7 @@ func TestClientKill_ReachesAClientThatPosesAsARouterWithAnOldPassword(t *testing
 		admin.WantWords("0", "CLIENT KILL USER ops")
 		admin.WantWords("OK", "ACL SETUSER ops resetpass >new")
 		if got, err := strconv.Atoi(admin.Words("CLIENT KILL USER ops")); err != nil || got < poolNodes {
-			p.t.Errorf("CLIENT KILL has closed %d connections (%v), want those at all nodes", got, err)
+			p.t.Errorf("CLIENT KILL closed %d connections (error: %v), want at least one per node", got, err)
 		}
 	})
 }
@@ -427,13 +428,13 @@ func TestClientKill_SparesTheCallerAndTheConnectionsBetweenServers(t *testing.T)
 			all := p.dialAll("SET a 1", "SET b 1", "SET c 1")
 			c := all[at]
 			if list := c.Words("CLIENT LIST SKIPME yes"); strings.Count(list, "addr=")/2 != len(all)-1 {
-				p.t.Errorf("got the list %s, want %d other clients", list, len(all)-1)
+				p.t.Errorf("CLIENT LIST = %s, want %d other clients", list, len(all)-1)
 			}
 			c.WantWords(strconv.Itoa(len(all)-1), "CLIENT KILL TYPE normal")
 			c.WantWords("ERR No such client", "CLIENT KILL 127.0.0.1:1")
 			c.WantWords("1", "CLIENT KILL TYPE normal SKIPME no")
 			if got := c.Receive(); !resptest.Lost(got) {
-				p.t.Errorf("a client that has killed itself got %q, want its end", got)
+				p.t.Errorf("a client that killed itself received %q, want the connection to be closed", got)
 			}
 			c.Close()
 			time.Sleep(10 * time.Millisecond) // let the server remove the connection
@@ -457,7 +458,7 @@ func TestConnectionsBetweenNodes_AreNotLimitedOrCountedAsClients(t *testing.T) {
 		// Consecutive IDs show that no node had to reconnect after idle-timeout.
 		first.WantWords(strconv.Itoa(before+1), "CLIENT ID")
 		if info := second.Words("INFO clients"); !strings.Contains(info, "connected_clients:2\r") {
-			t.Errorf("got %q, want two clients", info)
+			t.Errorf("INFO clients = %q, want two connected clients", info)
 		}
 	})
 }
@@ -475,7 +476,7 @@ func TestClientPause_StopsWritesAtEveryNodeAndRouter(t *testing.T) {
 		dialRESP3(p.t, p.addrs[0], "CLIENT UNPAUSE")
 		for i, c := range writers {
 			if got := resptest.Words(c.Receive()); got != "OK" || time.Since(began) > 10*time.Second {
-				p.t.Errorf("server %d answered %q after %v, want OK without the rest of the pause",
+				p.t.Errorf("server %d replied %q after %v, want OK without waiting for the pause to expire",
 					i, got, time.Since(began))
 			}
 		}
@@ -488,15 +489,16 @@ func TestClientID_IsUniqueAndNeverRedirectsToAStranger(t *testing.T) {
 		for at, c := range slices.Concat(p.dialAll(), p.dialAll()) {
 			id := c.Words("CLIENT ID")
 			if n, err := strconv.ParseUint(id, 10, 53); err != nil || n == 0 || seen[id] {
-				p.t.Errorf("got the id %s, want a new one below 2^53", id)
+				p.t.Errorf("CLIENT ID = %s, want a unique ID below 2^53", id)
 			}
 			seen[id] = true
 			for i, other := range p.dialAll() {
 				got := other.Words("CLIENT TRACKING ON REDIRECT " + id)
 				if sameServer := i == at%len(p.addrs); sameServer != (got == "OK") {
-					p.t.Errorf("REDIRECT from server %d to %d: %q", i, at%len(p.addrs), got)
+					p.t.Errorf("REDIRECT from server %d to a client of server %d = %q, want OK only on "+
+						"the same server", i, at%len(p.addrs), got)
 				} else if !sameServer && !strings.Contains(got, "connect both clients to the same one") {
-					p.t.Errorf("the refusal %q does not say what to do", got)
+					p.t.Errorf("the error %q does not explain how to fix the problem", got)
 				}
 			}
 		}
@@ -517,7 +519,7 @@ func (p *pool) expectCounter(want string, addrs ...string) {
 			c.WantWords("QUEUED", call)
 			for _, got := range []string{c.Words("EXEC"), c.Words(call)} {
 				if !strings.HasPrefix(got, want) {
-					p.t.Fatalf("EVALSHA at %s: %q, want %s", addr, got, want)
+					p.t.Fatalf("EVALSHA at %s = %q, want %s", addr, got, want)
 				}
 			}
 		}

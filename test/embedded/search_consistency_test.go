@@ -243,7 +243,7 @@ func TestSearch_AnswersAsOneNodeWithMoreNodesThanReplicas(t *testing.T) {
 		}
 		hasPart := func(n *vegadb.Node) bool { return n.Facts().Indexes[0].Documents < documents }
 		if !slices.ContainsFunc(cluster.Nodes(), hasPart) {
-			t.Error("every node has all documents, so no search has needed another node")
+			t.Error("every node holds all documents, so the test did not exercise a distributed search")
 		}
 
 		ports[1].expect("OK", "FT.DROPINDEX numbers DD")
@@ -340,7 +340,7 @@ func TestSearch_CountsAgainstTheLimits(t *testing.T) {
 		c.expect(fmt.Sprintf("[%d]", documents), countNumbers)
 		facts := server.Facts()
 		if index := facts.Indexes[0]; index.Bytes < documents || facts.Memory.UsedBytes < data+index.Bytes {
-			t.Errorf("the memory has grown from %d to %d bytes, want at least the size of %+v",
+			t.Errorf("memory usage grew from %d to %d bytes, want growth of at least the index size in %+v",
 				data, facts.Memory.UsedBytes, index)
 		}
 
@@ -368,10 +368,10 @@ func TestSearch_CountsAgainstTheLimits(t *testing.T) {
 		c.expect("OK", "CONFIG SET maxmemory-policy allkeys-random")
 		limit := facts.Memory.UsedBytes / 4 * 3
 		c.expect("OK", "CONFIG SET maxmemory %d", limit)
-		suite.Eventually(t, "eviction has ended", func() bool { return server.Facts().Memory.UsedBytes <= limit })
+		suite.Eventually(t, "eviction has finished", func() bool { return server.Facts().Memory.UsedBytes <= limit })
 		keys := c.DBSize(t.Context()).Val()
 		if keys < documents/2 {
-			t.Errorf("eviction has left %d of %d keys, want at least half", keys, documents)
+			t.Errorf("eviction left %d of %d keys, want at least half", keys, documents)
 		}
 		c.expect(fmt.Sprintf("[%d]", keys), countNumbers)
 	})

@@ -111,16 +111,16 @@ func TestDefinitions_NeverShow(t *testing.T) {
 			t.Errorf("RANDOMKEY or INFO keyspace shows the definitions: %q", got)
 		}
 		if n, err := db.Count(t.Context()); n != 0 || err != nil {
-			t.Errorf("the native COUNT is %d (%v), want 0", n, err)
+			t.Errorf("native COUNT = %d, %v; want 0", n, err)
 		}
 		for e, err := range db.Scan(t.Context(), client.WithAllTypes()) {
-			t.Errorf("the native SCAN shows %q (%v), want nothing", e.Key, err)
+			t.Errorf("native SCAN returned %q, %v; want nothing", e.Key, err)
 		}
 		expectAll(c, "SADD "+last+" indexes", "1")
 		events.WantMessages("pmessage __keyspace@* __keyspace@0__:" + last + " new")
 		for first, err := range watch.Changes(t.Context()) {
 			if first.Key != last {
-				t.Errorf("the first change of the watch is that of %q (%v), want %q", first.Key, err, last)
+				t.Errorf("the watch's first change is for key %q (error: %v), want %q", first.Key, err, last)
 			}
 			break
 		}
@@ -156,7 +156,7 @@ func TestDefinitions_OnlyAnAdministratorCanNameTheirKey(t *testing.T) {
 		}
 		native := inprocess.Open(t, client.Options{Addresses: []string{addr}, Username: "app", Password: "a"})
 		if _, err := native.Put(t.Context(), database.IndexKeyName, nil); err == nil {
-			t.Error("a native PUT of the key has succeeded, want a refusal")
+			t.Error("a native PUT to the definitions key succeeded, want an error")
 		}
 		expectAll(admin, "FT._LIST", "idx", "DEL "+database.IndexKeyName, "1", "FT._LIST", "")
 	})
@@ -258,13 +258,13 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 		}
 		all.Wait()
 		if n := strings.Count(strings.Join(replies, " "), "OK"); n != 1 {
-			p.t.Errorf("%d clients have created the same index, want 1: %q", n, replies)
+			p.t.Errorf("%d clients created the same index, want 1: %q", n, replies)
 		}
 		got := strings.Fields(first.Words("FT._LIST"))
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
-			p.t.Errorf("got the indexes %q, want %q", got, want)
+			p.t.Errorf("FT._LIST = %q, want %q", got, want)
 		}
 		for i := range p.addrs {
 			expectAll(first, fmt.Sprintf("FT.ALTER idx SCHEMA ADD f%d TAG", i), "~Duplicate field")
@@ -288,7 +288,7 @@ func TestDefinitions_ARepeatedCreateWritesNoLogEntry(t *testing.T) {
 			expectAll(c, createIndex, "Index already exists", "FT._LIST", "idx")
 		}
 		if after := logIndex(); after != before+1 {
-			p.t.Errorf("the log has grown from %d to %d entries, want only the one of INCR", before, after)
+			p.t.Errorf("the log grew from %d to %d entries, want only the entry for INCR", before, after)
 		}
 	})
 }

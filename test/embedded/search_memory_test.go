@@ -60,7 +60,7 @@ func TestSearch_FailsInsteadOfOutgrowingTheMemoryLimit(t *testing.T) {
 			withSmallNode(t, "noeviction", func(c searcher, server *vegadb.Node) {
 				expectOOM := func() {
 					if reply := c.ask(countNumbers); !strings.HasPrefix(reply, "OOM") {
-						c.t.Errorf("the search of an incomplete index returned %s, want OOM", reply)
+						c.t.Errorf("searching an incomplete index returned %s, want OOM", reply)
 					}
 				}
 				c.expect("1", "HSET doc:small n 1")
@@ -68,7 +68,7 @@ func TestSearch_FailsInsteadOfOutgrowingTheMemoryLimit(t *testing.T) {
 				expectOOM()
 				const oneStep = 64 << 10
 				if bytes := server.IndexBytes(); bytes > searchMemoryLimit*5/4+oneStep {
-					c.t.Errorf("the index has %d bytes, want at most 125 %% of %d", bytes, searchMemoryLimit)
+					c.t.Errorf("the index uses %d bytes, want at most 125%% of %d", bytes, searchMemoryLimit)
 				}
 
 				// The index becomes complete again if the documents are deleted, or if the limit is
@@ -106,12 +106,12 @@ func TestSearch_EvictionKeepsTheCacheFull(t *testing.T) {
 	withSmallNode(t, "allkeys-lru", func(c searcher, server *vegadb.Node) {
 		for _, name := range []string{"a", "b"} {
 			c.writeBurst(name, 6000, 20)
-			suite.Eventually(c.t, "the index is complete, and eviction has ended", func() bool {
+			suite.Eventually(c.t, "the index is complete and eviction has finished", func() bool {
 				count := c.ask(countNumbers)
 				return server.Facts().Memory.UsedBytes <= searchMemoryLimit && count == "["+c.ask("DBSIZE")+"]"
 			})
 			if used := server.Facts().Memory.UsedBytes; used < searchMemoryLimit/2 {
-				c.t.Errorf("eviction has left %d bytes, want at least half of %d", used, searchMemoryLimit)
+				c.t.Errorf("eviction left %d bytes, want at least half of %d", used, searchMemoryLimit)
 			}
 		}
 	})
@@ -181,7 +181,8 @@ func TestSearch_FreesANewIndexThatDoesNotFitAndKeepsTheOldOne(t *testing.T) {
 		c.expect("1", "HSET doc:new n 1")
 		c.expect("[1 doc:new]", "FT.SEARCH small @n:[1,1] NOCONTENT")
 		if bytes := server.IndexBytes(); bytes > searchMemoryLimit/16 || !server.Facts().Indexes[0].Failed {
-			c.t.Errorf("the indexes have %d bytes, want the new one freed and marked: %+v", bytes, server.Facts().Indexes)
+			c.t.Errorf("the indexes use %d bytes, want the new index freed and marked as failed: %+v",
+				bytes, server.Facts().Indexes)
 		}
 		if info := c.ask("FT.INFO small"); !strings.Contains(info, "OOM failure") {
 			c.t.Errorf("FT.INFO returned %s, want an OOM failure", info)

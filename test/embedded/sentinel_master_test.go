@@ -65,14 +65,15 @@ func TestSentinel_KeepsAMasterThatServesWithoutLeading(t *testing.T) {
 			events := resptest.Dial(t, discoveryOf(second), "PSUBSCRIBE *")
 			time.Sleep(80 * time.Second)
 			if now := m.masterAt(0, 1, 2); master == before || now != master {
-				t.Fatalf("the masters were %d, %d and %d, want a change only by the failover", before, master, now)
+				t.Fatalf("the masters were %d, %d and %d; want the failover to cause the only change",
+					before, master, now)
 			}
 			events.Want([]any{"pong", ""}, "PING")
 			if m.leaderOfB() != master {
 				return
 			}
 		}
-		t.Error("the leadership has never left the master")
+		t.Error("leadership never moved away from the master, so the test proved nothing")
 	})
 }
 
@@ -107,7 +108,7 @@ func TestSentinel_ReplacesAMasterThatDoesNotServe(t *testing.T) {
 				time.Sleep(20 * time.Second)
 				mustSay(t, "the next event", resptest.Words(events.Receive()), "-sdown slave "+addrOf(old))
 				if now := m.masterAt(0, 1, 2); now != master {
-					t.Errorf("after the repair, the master is %d, want %d", now, master)
+					t.Errorf("after the fault was healed, the master is %d, want %d", now, master)
 				}
 			})
 		})
@@ -176,7 +177,7 @@ func TestSentinel_AnonymousClientDoesNotDelayTheSuccessor(t *testing.T) {
 		began := time.Now()
 		events.WantNext(resptest.Contains("mymaster"))
 		if took := time.Since(began); took > 700*time.Millisecond {
-			t.Errorf("the successor was named after %v, want no wait for the client", took)
+			t.Errorf("the successor was announced after %v, want no wait for the client", took)
 		}
 		if err := <-stopped; err != nil {
 			t.Fatal(err)
@@ -195,7 +196,7 @@ func TestSentinel_DiscoveryPortLimitsInputAndOutput(t *testing.T) {
 
 		flood := strings.Repeat(resptest.Inline("PING "+word), 2000)
 		if _, err := resptest.Dial(t, discovery).Write([]byte(flood)); err == nil {
-			t.Error("the server keeps 20 MB of replies for a client without a login, want a disconnect")
+			t.Error("the server buffered 20 MB of replies for an unauthenticated client, want a disconnect")
 		}
 	})
 }
@@ -225,7 +226,7 @@ func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
 			c.WantWords("sentinel mymaster", "ROLE")
 			mustSay(t, "INFO", c.Do("INFO"), "redis_mode:sentinel", "master0:name=mymaster,status=ok,address="+n.Addr())
 			if got := c.Do("INFO keyspace memory stats replication"); strings.Contains(got, "#") {
-				t.Errorf("INFO = %q, want no section about the data", got)
+				t.Errorf("INFO = %q, want no sections about the data", got)
 			}
 			for _, command := range []string{
 				"GET k", "SET k v", "MOVE k 1", "KEYS *", "MULTI", "RESET", "MONITOR", "SYNC", "SHUTDOWN",

@@ -58,7 +58,7 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 		}
 		master = named[0]
 		if named[1] != master || named[2] != master || !slices.Contains(addrs, master) {
-			return fmt.Errorf("the sentinels at %q name %q", addrs, named)
+			return fmt.Errorf("the sentinels at %q report the masters %q", addrs, named)
 		}
 		return nil
 	})
@@ -74,11 +74,11 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	for {
 		told, err := messages.ReceiveMessage(ctx)
 		if err != nil {
-			t.Fatalf("no +switch-master from %s: %v", master, err)
+			t.Fatalf("no +switch-master message about leaving %s: %v", master, err)
 		}
 		words := strings.Fields(told.Payload)
 		if len(words) != 5 || words[0] != "mymaster" {
-			t.Fatalf("+switch-master %q", told.Payload)
+			t.Fatalf("+switch-master payload = %q, want mymaster and two addresses", told.Payload)
 		}
 		// A delayed message about the earlier switch to this master may arrive first.
 		if net.JoinHostPort(words[1], words[2]) == master && net.JoinHostPort(words[3], words[4]) != master {
@@ -91,7 +91,7 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 			return
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("after the master has stopped: %q, %v", value, err)
+			t.Fatalf("after the master stopped, GET = %q, %v; want v", value, err)
 		}
 	}
 }

@@ -71,7 +71,8 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 					}
 				})
 				if entries > mostEntries {
-					t.Errorf("%s: %d entries for %d times %s", port, entries, pipelineDepth, write[0])
+					t.Errorf("%s: %d log entries for %d times %s, want at most %d",
+						port, entries, pipelineDepth, write[0], mostEntries)
 				}
 			}
 		}
@@ -95,7 +96,7 @@ func TestPipeline_WritesThatMoveValuesHaveAnEntryEach(t *testing.T) {
 				c.WantMessages(write[1])
 			})
 			if entries < 2 {
-				t.Errorf("two times %s have shared an entry", write[0])
+				t.Errorf("two %s commands shared a log entry, want one entry each", write[0])
 			}
 		}
 	})
@@ -121,7 +122,7 @@ func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Respo
 			input = append(input, b)
 			message, n, invalid := parse(input)
 			if err != nil || invalid != nil {
-				t.Fatalf("reading a reply failed with %v, and parsing it with %v", err, invalid)
+				t.Fatalf("cannot read a reply: read error %v, parse error %v", err, invalid)
 			}
 			if n > 0 {
 				return message
@@ -157,14 +158,15 @@ func TestNativeFrames_ShareLogEntriesAndKeepTheirVersionsAndIdempotency(t *testi
 		for _, attempt := range []string{"first", "repeated"} {
 			var replies []wire.Response
 			if entries := countEntries(t, db, func() { replies = sendFrames(t, addr, requests) }); entries > mostEntries {
-				t.Errorf("%s attempt: %d entries for %d writes", attempt, entries, pipelineDepth)
+				t.Errorf("%s attempt: %d log entries for %d writes, want at most 10", attempt, entries, pipelineDepth)
 			}
 			for i, reply := range replies {
 				if want := wire.AppendInt(nil, int64(1+i/keys)); reply.Status != wire.OK || string(reply.Body) != string(want) {
-					t.Errorf("%s attempt of write %d: %+v", attempt, i, reply)
+					t.Errorf("%s attempt of write %d = %+v, want OK with the body %q", attempt, i, reply, want)
 				}
 				if i >= keys && reply.Version <= replies[i-keys].Version {
-					t.Errorf("%s attempt of write %d: version %d after %d", attempt, i, reply.Version, replies[i-keys].Version)
+					t.Errorf("%s attempt of write %d: version %d, want more than %d",
+						attempt, i, reply.Version, replies[i-keys].Version)
 				}
 			}
 		}
@@ -185,7 +187,7 @@ func TestWatch_GetsEachWriteOfAPipelineAtTheRedisClusterPort(t *testing.T) {
 		want := 1
 		for change, err := range watch.Changes(t.Context()) {
 			if err != nil || string(change.Value) != fmt.Sprint(want) {
-				t.Fatalf("%q, %v; want %d", change.Value, err, want)
+				t.Fatalf("the watch returned %q, %v; want %d", change.Value, err, want)
 			}
 			if want++; want > 3 {
 				break

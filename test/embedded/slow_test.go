@@ -137,7 +137,7 @@ func readOf(t *testing.T, named *command.Spec, key string) (string, *command.Spe
 			}
 		}
 	}
-	t.Fatalf("no request for %s", named.FullName())
+	t.Fatalf("cannot build a request for %s", named.FullName())
 	return "", nil
 }
 
@@ -173,7 +173,7 @@ func otherWrites(c *resptest.Client, a, b string) func() {
 		c.WantWords("OK", `EVAL "return redis.call('SET', KEYS[1], 1)" 1 `+a+"other")
 		c.WantWords("OK", "MSET "+a+"other 1 "+b+"other 1")
 		if took := time.Since(began); took >= reserve.Brief {
-			c.T.Errorf("the writes took %v", took)
+			c.T.Errorf("the writes to other keys took %v, want less than %v", took, reserve.Brief)
 		}
 	}
 }
@@ -244,7 +244,7 @@ func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
 			readers.Go(func() {
 				reply, err := db.DoRaw(t.Context(), bytes.Fields([]byte("LLEN "+key.name)), true, 2)
 				if string(reply) != ":0\r\n" {
-					t.Errorf("LLEN: %q, %v", reply, err)
+					t.Errorf("LLEN = %q, %v; want 0", reply, err)
 				}
 			})
 		}
@@ -295,7 +295,7 @@ func TestLongRead_EndsAfterItsClientHasLeft(t *testing.T) {
 		close(key.release)
 		time.Sleep(time.Second)
 		if runs := key.runs.Load(); runs != 1 {
-			t.Errorf("%d commands have run", runs)
+			t.Errorf("%d commands ran, want the transaction to stop after the first", runs)
 		}
 	})
 }
@@ -339,7 +339,7 @@ func testMomentOfLongRead(t *testing.T, slow, other *resptest.Client, a string) 
 	})
 	got += " " + resptest.Words(slow.Receive())
 	if want := "0 old old old 0 1"; got != want {
-		t.Errorf("the long read and the next one: %q, want %q", got, want)
+		t.Errorf("the long read and the next command returned %q, want %q", got, want)
 	}
 	other.WantWords("1", with("DEL $anew"))
 }
@@ -354,12 +354,13 @@ func testSlowListing(t *testing.T, slow, other *resptest.Client, a, b string) {
 			began := time.Now()
 			other.WantWords("OK", write)
 			if took := time.Since(began); took > 3*reserve.Brief {
-				t.Errorf("%s has waited for %v", write, took)
+				t.Errorf("%s waited for %v, want at most %v", write, took, 3*reserve.Brief)
 			}
 		})
 		// In a cluster, the script may instead run again and succeed.
 		if strings.Contains(reply, "ERR") && !strings.Contains(reply, "nothing was written") {
-			t.Errorf("beside %s: %s", write, reply)
+			t.Errorf("with a concurrent %s, the script returned %s; want success or an error that "+
+				"nothing was written", write, reply)
 		}
 	}
 }
@@ -381,7 +382,7 @@ func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 			}
 		})
 		if runs := key.runs.Load(); got != "1 4" || runs != 1 {
-			t.Errorf("EXEC: %q after %d runs", got, runs)
+			t.Errorf(`EXEC = %q after %d runs, want "1 4" after one run`, got, runs)
 		}
 	})
 }
@@ -398,7 +399,7 @@ func TestSlowTransaction_IsEndedIfAnotherWaitsForItsKeys(t *testing.T) {
 			time.Sleep(6 * time.Second)
 		})
 		if n := resptest.Words(other.Receive()); !strings.Contains(got, "ran for too long") || n != "1" {
-			t.Errorf("EXEC: %q, and then the counter is %s", got, n)
+			t.Errorf("EXEC = %q and the counter is then %s, want an aborted transaction and 1", got, n)
 		}
 	})
 }
@@ -424,7 +425,7 @@ func TestLongRead_WithAHugeReplyIsComplete(t *testing.T) {
 	c.WantWords("500001", "SETRANGE s 500000 x")
 	value := strings.Repeat("\x00", 500_000) + "x"
 	if got := c.Words("MGET" + strings.Repeat(" s", 20)); got+" " != strings.Repeat(value+" ", 20) {
-		t.Errorf("MGET: a wrong reply of %d bytes", len(got))
+		t.Errorf("MGET returned an incorrect reply of %d bytes, want 20 copies of the value", len(got))
 	}
 	c.WantWords("PONG", "PING")
 }

@@ -54,7 +54,7 @@ func pairCounter(c redis.UniversalClient) counter {
 			a, b := pair(key)
 			old, err := c.MGet(ctx, a, b).Result()
 			if err != nil || old[0] != old[1] {
-				return 0, fmt.Errorf("MGET: %v, %w", old, err)
+				return 0, fmt.Errorf("MGET = %v, want two equal values: %w", old, err)
 			}
 			text, _ := old[0].(string)
 			sum, _ := strconv.ParseInt(text, 10, 64)
@@ -108,11 +108,11 @@ func (c counter) count(t *testing.T, name string, stop <-chan struct{}, done *at
 		key := fmt.Sprint(name, i)
 		sum, err := c.add(ctx, key)
 		if sums[i]++; err != nil || sum != sums[i] {
-			t.Errorf("%s: increment number %d: %d, %v", key, sums[i], sum, err)
+			t.Errorf("%s: increment number %d returned %d, %v", key, sums[i], sum, err)
 			sums[i] = sum
 		}
 		if got, err := c.read(ctx, key); err != nil || got != strconv.FormatInt(sums[i], 10) {
-			t.Errorf("%s: read %q, want %d: %v", key, got, sums[i], err)
+			t.Errorf("%s: read %q, want %d (error: %v)", key, got, sums[i], err)
 		}
 		cancel()
 		done.Add(1)
@@ -154,7 +154,7 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 		for p := range suite.Size(2, 4) {
 			work(t, &done)
 			if reply, err := admin.Admin(t.Context(), fmt.Appendf(nil, `{"op":"split","partition":%d}`, p)); err != nil {
-				t.Fatalf("split partition %d: %s %v", p, reply, err)
+				t.Fatalf("splitting partition %d returned %s, %v; want success", p, reply, err)
 			}
 			awaitPartitions(t, admin, 5+p)
 		}
@@ -166,7 +166,7 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 				key := fmt.Sprint(name, i)
 				for reader, c := range map[string]counter{"native": counters["native"], "cluster": counters["cluster"], "proxy": counters["proxy"]} {
 					if got, err := c.read(t.Context(), key); sum > 0 && (err != nil || got != strconv.FormatInt(sum, 10)) {
-						t.Errorf("%s reads %q in %s, want %d: %v", reader, got, key, sum, err)
+						t.Errorf("the %s client read %q from %s, want %d (error: %v)", reader, got, key, sum, err)
 					}
 				}
 			}
@@ -179,7 +179,7 @@ func work(t *testing.T, done *atomic.Int64) {
 	t.Helper()
 	suite.EventuallySucceeds(t, func() error {
 		if n := done.Load(); n < 500 {
-			return fmt.Errorf("%d rounds", n)
+			return fmt.Errorf("only %d of 500 iterations have completed", n)
 		}
 		return nil
 	})
@@ -202,11 +202,11 @@ func awaitPartitions(t *testing.T, c *client.Client, want int) {
 			err = json.Unmarshal(reply, &status)
 		}
 		if err != nil || len(status.Partitions) != want {
-			return fmt.Errorf("%d partitions, want %d: %v", len(status.Partitions), want, err)
+			return fmt.Errorf("%d partitions, want %d (error: %v)", len(status.Partitions), want, err)
 		}
 		for i, p := range status.Partitions {
 			if p.Leader == "" || p.Moving {
-				return fmt.Errorf("partition %d: %+v", i, p)
+				return fmt.Errorf("partition %d has not settled: %+v", i, p)
 			}
 		}
 		return nil

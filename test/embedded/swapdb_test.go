@@ -67,7 +67,7 @@ func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 		other.Want(resptest.NilArray, "EXEC")
 		resptest.Dial(t, nodes[0].RedisClusterAddr()).Want("-ERR SWAPDB is not allowed in cluster mode", "SWAPDB 0 1")
 		if value, err := db.Get(ctx, "k"); err != nil || string(value) != "one" {
-			t.Errorf("the Go client gets %q, %v", value, err)
+			t.Errorf("Get with the Go client = %q, %v; want one", value, err)
 		}
 	})
 }

@@ -87,7 +87,7 @@ func TestPipeline_MayTakeLongerThanTheTimeoutWhileItMakesProgress(t *testing.T) 
 					}
 				}
 				if took := time.Since(began); took < 2*requestTimeout {
-					t.Fatalf("%s at %s took only %v, which does not test the timeout", name, addr, took)
+					t.Fatalf("%s at %s took only %v, too short to exercise the timeout", name, addr, took)
 				}
 			}
 		}
@@ -233,7 +233,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 			mute(3 * requestTimeout)
 			c.Send(pop)
 			if reply := awaitReply(c); !strings.Contains(reply, "first") {
-				t.Errorf("got %q, want the element that the first attempt has taken", reply)
+				t.Errorf("got %q, want the element that the first attempt popped", reply)
 			}
 		})
 	}
@@ -243,7 +243,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
 		mute(3 * requestTimeout)
 		if element, err := db.List("q").PopLeft(t.Context(), client.WithWait()); element != "first" {
-			t.Errorf("got %q and error %v, want the element that the first attempt has taken", element, err)
+			t.Errorf("got %q and error %v, want the element that the first attempt popped", element, err)
 		}
 	})
 }
@@ -329,7 +329,7 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 			db.Publish(t.Context(), "news", []byte("late"))
 			time.Sleep(time.Second) // let the client reconnect
 			if _, err := db.Publish(t.Context(), "news", []byte("second")); err != nil {
-				t.Errorf("the second message has failed: %v", err)
+				t.Errorf("publishing the second message failed: %v", err)
 			}
 			(<-deliver)()
 			db.Publish(t.Context(), "news", []byte("third"))

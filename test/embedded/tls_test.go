@@ -92,11 +92,11 @@ func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got, err := c.Get(t.Context(), "big").Result(); err != nil || got != big {
-				t.Fatalf("1 MiB came back as %d bytes, %v", len(got), err)
+				t.Fatalf("GET of a 1 MiB value returned %d bytes, %v; want the same value", len(got), err)
 			}
 
 			if _, err := tls.Dial("tcp", node.Addr(), &tls.Config{RootCAs: pool, MaxVersion: tls.VersionTLS12}); err == nil {
-				t.Error("TLS 1.2 was accepted, although the minimum is 1.3")
+				t.Error("a TLS 1.2 handshake succeeded, want the minimum version to be 1.3")
 			}
 			_, _, newPool := writeCertificate(t, certs, "second")
 			if err := node.Reload(); err != nil {
@@ -105,10 +105,10 @@ func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
 			renewed := redis.NewClient(&redis.Options{Addr: node.Addr(), ReadTimeout: time.Minute, TLSConfig: &tls.Config{RootCAs: newPool}})
 			defer renewed.Close()
 			if err := renewed.Ping(t.Context()).Err(); err != nil {
-				t.Errorf("the renewed certificate is not shown: %v", err)
+				t.Errorf("PING from a client that trusts only the renewed certificate failed: %v", err)
 			}
 			if err := c.Ping(t.Context()).Err(); err != nil {
-				t.Errorf("a connection from before the renewal: %v", err)
+				t.Errorf("PING on a connection opened before the renewal failed: %v", err)
 			}
 		})
 	}
@@ -157,7 +157,7 @@ func TestTLS_ClientsWithoutACertificateAreRefused(t *testing.T) {
 	}{"with one": {[]tls.Certificate{pair}, true}, "without": {nil, false}} {
 		c := redis.NewClient(&redis.Options{Addr: node.Addr(), MaxRetries: -1, ReadTimeout: time.Minute, TLSConfig: &tls.Config{RootCAs: pool, Certificates: test.certs}})
 		if err := c.Ping(t.Context()).Err(); (err == nil) != test.ok {
-			t.Errorf("client %s: %v", name, err)
+			t.Errorf("client %s: PING returned %v, want success: %v", name, err, test.ok)
 		}
 		c.Close()
 	}
@@ -215,7 +215,8 @@ func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 			resptest.New(t, other).Want("+PONG", "PING")
 			greedy.SetReadDeadline(time.Now().Add(15 * time.Second))
 			if n, err := io.Copy(io.Discard, greedy); n > 64<<20 {
-				t.Errorf("%d bytes had been held for a client with a limit of 8 MiB (%v)", n, err)
+				t.Errorf("the server buffered %d bytes for a client with an output limit of 8 MiB "+
+					"(read error: %v)", n, err)
 			}
 		})
 	}

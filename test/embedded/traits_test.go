@@ -62,7 +62,7 @@ func TestCommandInfo_NoMultiIsExactlyWhatMultiRefuses(t *testing.T) {
 		c.Want("+QUEUED", "SET before 1")
 		reply := c.Do(requestOf(spec))
 		if strings.Contains(reply, "inside a transaction") != slices.Contains(flags, "no_multi") {
-			c.T.Errorf("%s has the flags %s, but MULTI answers %q", spec.FullName(), flags, reply)
+			c.T.Errorf("%s has the flags %s, but returned %q inside MULTI", spec.FullName(), flags, reply)
 		}
 		if spec.Keyed() || !resptest.Match(reply, "+QUEUED") {
 			return
@@ -70,7 +70,7 @@ func TestCommandInfo_NoMultiIsExactlyWhatMultiRefuses(t *testing.T) {
 		c.Want("+QUEUED", "ECHO after")
 		replies := resptest.Elements(c.Do("EXEC"))
 		if len(replies) != 3 || !resptest.Match(replies[2], "after") || strings.Contains(replies[1], "not allowed") {
-			c.T.Errorf("EXEC with %s returned %.200q, want its reply between two others", spec.FullName(), replies)
+			c.T.Errorf("EXEC with %s returned %.200q, want its reply between the other two", spec.FullName(), replies)
 		}
 	})
 }
@@ -79,7 +79,7 @@ func TestCommandInfo_NoScriptIsExactlyWhatScriptsCannotCall(t *testing.T) {
 	eachCommandInfo(t, func(c *resptest.Client, spec *command.Spec, flags []string) {
 		reply := c.Do("EVAL", "return redis.pcall(unpack(ARGV))", 0, requestOf(spec))
 		if strings.Contains(reply, "command is not allowed from script") != slices.Contains(flags, "noscript") {
-			c.T.Errorf("%s has the flags %s, but a script gets %.200q", spec.FullName(), flags, reply)
+			c.T.Errorf("%s has the flags %s, but returned %.200q in a script", spec.FullName(), flags, reply)
 		}
 	})
 }

@@ -59,16 +59,16 @@ func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 			if err := script.Run(ctx, c, nil, key, i).Err(); err != nil {
 				t.Errorf("the script for the key %s failed: %v", key, err)
 			} else if n, err := c.Get(ctx, key).Int(); n != i || err != nil {
-				t.Errorf("the script has set %s to %d, but it is %d, %v", key, i, n, err)
+				t.Errorf("the script set %s to %d, but GET = %d, %v", key, i, n, err)
 			}
 		}
 		c.Set(ctx, "{shop}:1", 1, 0)
 		const list = "return redis.call('KEYS', ARGV[1])"
 		if keys, err := c.Eval(ctx, list, nil, "{shop}:*").StringSlice(); len(keys) != 1 || err != nil {
-			t.Errorf("the keys with a tag: %v, %v", keys, err)
+			t.Errorf("KEYS with a hash tag = %v, %v; want one key", keys, err)
 		}
 		if keys, err := c.Eval(ctx, list, nil, "*").StringSlice(); len(keys) != 41 || err != nil {
-			t.Errorf("the keys of all partitions: %v, %v", keys, err)
+			t.Errorf("KEYS across all partitions = %v, %v; want 41 keys", keys, err)
 		}
 	})
 }
@@ -111,7 +111,7 @@ func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, 
 		t.Fatal(err)
 	}
 	if got := fmt.Sprint(replies[0].(*redis.StringCmd).Val(), " ", replies[1].(*redis.IntCmd).Val()); got != "100 100" {
-		t.Errorf("%d transactions succeeded, but the counter and the log say %s", callers*each, got)
+		t.Errorf("%d transactions succeeded, but the counter and the log's length are %s", callers*each, got)
 	}
 }
 
@@ -136,7 +136,7 @@ func waitForWatch(ctx context.Context, t *testing.T, c redis.UniversalClient) {
 			return
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("WATCH: %v", err)
+			t.Fatalf("WATCH kept failing: %v", err)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}

@@ -45,6 +45,6 @@ func TestUnixSocket_ReplacesAStaleFileAndServesClients(t *testing.T) {
 	}
 	vegadbtest.Stop(t, node)
 	if _, err := os.Stat(path); !os.IsNotExist(err) {
-		t.Errorf("after the stop: %v", err)
+		t.Errorf("Stat of the socket after shutdown returned %v, want the file to be removed", err)
 	}
 }

@@ -67,7 +67,7 @@ func (c usersCluster) talk(addr string, dialogue ...string) *resptest.Client {
 	conn := resptest.Dial(c.t, addr)
 	for pair := range slices.Chunk(dialogue, 2) {
 		if reply := conn.Do(pair[0]); !strings.HasPrefix(reply, pair[1]) && !resptest.Match(reply, pair[1]+"...") {
-			c.t.Errorf("%s: %q, want %s", pair[0], reply, pair[1])
+			c.t.Errorf("%s = %q, want prefix %s", pair[0], reply, pair[1])
 		}
 	}
 	return conn
@@ -128,13 +128,13 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 		c.talk(n.Addr(), "MULTI", "+OK", "SET k v", "-LOADING", "EXEC", "-EXECABORT", "GET k", "-LOADING")
 		native := client.Options{Addresses: []string{n.Addr()}, Username: "gone", Password: "old", Dial: bubble.Dialer(t)}
 		if _, err := client.Open(t.Context(), native); err == nil || !strings.Contains(err.Error(), "LOADING") {
-			t.Errorf("the native protocol: %v", err)
+			t.Errorf("logging in with the native protocol returned %v, want LOADING", err)
 		}
 		text, err := os.ReadFile(filepath.Join(n.Settings().DataDir, "OPERATOR"))
 		c.must(err)
 		password := strings.TrimSpace(string(text))
 		if health := c.health(n, auth.OperatorName, password); !strings.Contains(health, "accepts no login") || n.State().Ready {
-			t.Errorf("the status: %s", health)
+			t.Errorf("status = %s, want an unready node that is not accepting logins", health)
 		}
 
 		c.start(0)
@@ -155,11 +155,12 @@ func TestUsers_ARemovedNodeSaysSoInsteadOfLoading(t *testing.T) {
 			return err == nil
 		})
 		n := c.start(2)
-		suite.Eventually(t, "the node knows it", func() bool { return strings.Contains(n.State().Reason, "removed") })
+		suite.Eventually(t, "the node has learned of its removal",
+			func() bool { return strings.Contains(n.State().Reason, "removed") })
 		ops.Addresses = []string{n.Addr()}
 		_, err := client.Open(t.Context(), ops)
 		if text := fmt.Sprint(err); !strings.Contains(text, "was removed") || strings.Contains(text, "LOADING") {
-			t.Errorf("a login: %s", text)
+			t.Errorf("logging in returned %s, want an error that the node was removed", text)
 		}
 		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
 			for _, command := range []string{"AUTH ops old", "HELLO 3 AUTH ops old", "HELLO 3", "GET k"} {
@@ -171,7 +172,7 @@ func TestUsers_ARemovedNodeSaysSoInsteadOfLoading(t *testing.T) {
 		c.must(err)
 		defer reply.Body.Close()
 		if text, _ := io.ReadAll(reply.Body); !strings.Contains(string(text), "was removed") {
-			t.Errorf("HTTP: %s", text)
+			t.Errorf("GET /metrics = %s, want an error that the node was removed", text)
 		}
 	})
 }
@@ -193,13 +194,13 @@ func TestUsers_APasswordThatWasSetWhileANodeWasDownCountsThere(t *testing.T) {
 			}
 		}
 		if health := c.health(n, "", ""); !strings.HasPrefix(health, "unavailable") {
-			t.Errorf("the status: %s", health)
+			t.Errorf("status = %s, want unavailable", health)
 		}
 		guest := c.talk(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
 
 		c.start(0)
 		if rest, err := io.ReadAll(guest); err != nil {
-			t.Errorf("the connection of the guest stays: %q, %v", rest, err)
+			t.Errorf("reading from the anonymous connection returned %q, %v; want it to be closed", rest, err)
 		}
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
 		c.talk(n.Addr(), "GET k", "-NOAUTH", "AUTH p", "+OK", "GET k", "secret")
@@ -217,10 +218,10 @@ func TestUsers_AnEditedFileIsAppliedOrShownAsAnError(t *testing.T) {
 		c.must(os.WriteFile(c.file, []byte(firstUsers), 0o600))
 		const difference = "would remove app, remove unrelated"
 		if err := n.Reload(); err == nil || !strings.Contains(err.Error(), difference) {
-			t.Errorf("SIGHUP: %v", err)
+			t.Errorf("Reload = %v, want an error containing %q", err, difference)
 		}
 		if health := c.health(n, "ops", "old"); !strings.HasPrefix(health, "degraded") || !strings.Contains(health, difference) {
-			t.Errorf("the status: %s", health)
+			t.Errorf("status = %s, want degraded with %q", health, difference)
 		}
 		c.talk(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL LOAD", "+OK")
 		c.talk(n.Addr(), "AUTH app p", "-WRONGPASS")
@@ -251,14 +252,15 @@ func TestUsers_ADeletedUserDoesNotReturnWithALateFile(t *testing.T) {
 		c.stop(2)
 		write(edited)
 		n := c.start(2)
-		suite.Eventually(t, "the metric shows the refused file", func() bool { return n.Facts().Node.UsersFileRefused })
+		suite.Eventually(t, "the metric reports the rejected file",
+			func() bool { return n.Facts().Node.UsersFileRefused })
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
 		c.talk(n.Addr(), "AUTH visitor old", "-WRONGPASS")
 
 		write(firstUsers)
 		c.must(n.Reload())
 		if n.Facts().Node.UsersFileRefused {
-			t.Error("the metric still shows a refusal after the file was corrected")
+			t.Error("the metric still reports a rejected file after the file was corrected")
 		}
 	})
 }

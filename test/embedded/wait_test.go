@@ -50,7 +50,7 @@ func TestWait_CountsTheReplicasThatHaveTheWrites(t *testing.T) {
 			expectCounts(c, "WAIT 2 0", "2")
 			expectCounts(c, "WAITAOF 1 2 0", "1 2")
 			if took := expectCounts(c, "WAIT 3 700", "2"); took < 700*time.Millisecond {
-				t.Errorf("WAIT for too many replicas returned after %v, before its timeout", took)
+				t.Errorf("WAIT for too many replicas returned after %v, want it to wait for its 700ms timeout", took)
 			}
 		}
 		expectCounts(resptest.Dial(t, cluster.RedisClusterAddrs()[0]), "WAIT 2 0", "2")
@@ -93,7 +93,7 @@ func TestWait_IgnoresPartitionsWithoutWritesOfTheConnection(t *testing.T) {
 			keys[affected] = key
 		}
 		if len(keys) != 2 {
-			t.Fatalf("the last node has a replica of all partitions or of none: %+v", st.Partitions)
+			t.Fatalf("the last node has replicas of all partitions or of none, want only some: %+v", st.Partitions)
 		}
 		if err := cluster.Stop(t.Context(), 3); err != nil {
 			t.Fatal(err)
@@ -116,7 +116,7 @@ func TestWait_FollowsASplitAfterTheWrite(t *testing.T) {
 		c := resptest.Dial(t, cluster.Addrs()[0])
 		setEventually(c, "a") // in the upper half of the slots
 		g.admin(`{"op":"split","partition":0,"force":true}`)
-		suite.Eventually(t, "the split has happened", func() bool {
+		suite.Eventually(t, "the split has completed", func() bool {
 			expectCounts(c, "WAITAOF 1 2 0", "1 2")
 			st := g.status()
 			return len(st.Partitions) == 2 && st.Partitions[1].Keys == 1
@@ -179,7 +179,7 @@ func TestWait_CountsTheFirstPeerOnlyWhenItHasTheWrite(t *testing.T) {
 		}
 		expectCounts(c, "WAITAOF 1 1 0", "1 1")
 		if keys := peer.Facts().Node.Keys; keys != 1 {
-			t.Errorf("WAITAOF has counted a replica with %d keys, want 1", keys)
+			t.Errorf("WAITAOF counted a replica that has %d keys, want 1", keys)
 		}
 	})
 }

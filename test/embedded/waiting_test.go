@@ -53,7 +53,7 @@ func TestBlockedClients_CountsEachClientOnce(t *testing.T) {
 				for range 20 {
 					other.WantWords("OK", "SET unrelated 1")
 					if n := blockedClients(other); n != "1" {
-						t.Fatalf("blocked_clients:%s", n)
+						t.Fatalf("blocked_clients = %s, want 1", n)
 					}
 				}
 				other.WantWords("1", "RPUSH q x")
@@ -77,7 +77,7 @@ func TestBZPopMin_GetsNoReplyAfterTheClientHasClosedItsSide(t *testing.T) {
 				awaitBlockedClients(t, other, "1")
 				worker.Conn.(interface{ CloseWrite() error }).CloseWrite()
 				if rest, err := io.ReadAll(worker); len(rest) > 0 || err != nil {
-					t.Errorf("the client reads %q, %v", rest, err)
+					t.Errorf("after closing its side, the client read %q, %v; want EOF", rest, err)
 				}
 				other.WantWords("1", "ZADD jobs 1 job")
 				other.WantWords("1", "ZREM jobs job")
@@ -137,7 +137,7 @@ func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 		time.Sleep(50 * time.Millisecond) // let the request join the wait queue
 		pusher.WantWords("2", "RPUSH q a b")
 		if err := <-answered; err != nil || reply.Status != wire.OK {
-			t.Fatalf("the waiting request ended with the error %v and the status %v, want OK", err, reply.Status)
+			t.Fatalf("the waiting request returned the error %v and the status %v, want OK", err, reply.Status)
 		}
 		second.WantWords("q a", "BLPOP q 0")
 		third.Send("BLPOP q 0")

@@ -29,7 +29,7 @@ func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
 		waited := time.Since(since) - traffic.ClockError
 		s, err := c.Status(t.Context())
 		if a := s.Archive; err == nil && (a == nil || !a.Complete || a.LagMs > waited.Milliseconds()) {
-			err = fmt.Errorf("the archive: %+v", a)
+			err = fmt.Errorf("the archive has not caught up: %+v", a)
 		}
 		return err
 	})
@@ -74,7 +74,7 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 		err = work.Check(state, work.AppliedBy(archived), time.Now())
 	}
 	if err != nil {
-		t.Fatal("the newest state:", err)
+		t.Fatal("restoring the latest state from the archive:", err)
 	}
 	if problems, err := r.Verify(t.Context(), nil); err != nil || len(problems) > 0 {
 		t.Fatalf("Verify = %v, %v; want no problems", problems, err)

@@ -36,10 +36,11 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 	all := fill(within(t), t, from.Client(t), 200, 100)
 	dir := filepath.Join(t.TempDir(), "backup")
 	if code, said := vegaClient(t, from, "backup", dir); code != 0 {
-		t.Fatalf("backup: %s", said)
+		t.Fatalf("backup failed: %s", said)
 	}
 	if code, said := vegaClient(t, into, "restore", dir); code == 0 || !strings.Contains(said, "--into-other-cluster") {
-		t.Errorf("a restore into another cluster: %d %s", code, said)
+		t.Errorf("restore into another cluster: exit code %d, want a failure that mentions "+
+			"--into-other-cluster; output: %s", code, said)
 	}
 	whole := readFiles(t, dir)
 	var largest string
@@ -50,21 +51,23 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 	}
 	whole.but(largest, damaged(whole[largest])).write(t, dir)
 	if code, said := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(said, largest) {
-		t.Errorf("a restore of a damaged backup: %d %s", code, said)
+		t.Errorf("restore of a corrupt backup: exit code %d, want a failure that names the "+
+			"file; output: %s", code, said)
 	}
 	whole.write(t, dir)
 	if err := os.Remove(filepath.Join(dir, largest)); err != nil {
 		t.Fatal(err)
 	}
 	if code, said := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(said, largest) {
-		t.Errorf("a restore of a backup with a file missing: %d %s", code, said)
+		t.Errorf("restore of a backup with a missing file: exit code %d, want a failure that names the "+
+			"file; output: %s", code, said)
 	}
 	whole.write(t, dir)
 	if n, err := into.Client(t).Count(within(t)); err != nil || n != 0 {
-		t.Errorf("refused restores have written %d entries, %v", n, err)
+		t.Errorf("after the failed restores, Count() = %d, %v; want 0", n, err)
 	}
 	if code, said := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code != 0 {
-		t.Fatalf("a restore that is meant: %s", said)
+		t.Fatalf("restore with --into-other-cluster failed: %s", said)
 	}
 	shows(t, into.Node(1), all)
 }

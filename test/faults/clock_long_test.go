@@ -39,7 +39,7 @@ func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 		write := func(when string) {
 			for i := range 20 {
 				if _, err := cl.Put(within(t), fmt.Sprint(when, i), nil, client.WithExpireAt(time.Now().Add(10*time.Minute))); err != nil {
-					t.Errorf("%d nodes, %s: %v", nodes, when, err)
+					t.Errorf("%d nodes, clock %s: Put failed: %v", nodes, when, err)
 				}
 			}
 		}
@@ -49,7 +49,8 @@ func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 		write("corrected")
 		for i := range 20 {
 			if _, err := cl.Get(within(t), fmt.Sprint("corrected", i)); err != nil {
-				t.Errorf("%d nodes: key %d, which was written with a correct clock to live for ten minutes: %v", nodes, i, err)
+				t.Errorf("%d nodes: Get of key %d, written with a ten-minute lifetime after the clock was "+
+					"corrected, failed: %v", nodes, i, err)
 			}
 		}
 	}

@@ -22,7 +22,7 @@ func gone(t *testing.T, cl *client.Client, key string) time.Duration {
 		case errors.Is(err, client.ErrNotFound):
 			return nil
 		case err == nil:
-			err = errors.New("it is there")
+			err = errors.New("the key still exists")
 		}
 		return err
 	})
@@ -67,7 +67,7 @@ func TestClock_BuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testin
 		gone(t, cl, "for a moment")
 		// Allow for rounding, because the server counts in whole milliseconds.
 		if lived := time.Since(began); lived < ttl-time.Millisecond {
-			t.Errorf("%s: a key that was to live for %v lived for %v", when, ttl, lived)
+			t.Errorf("%s: a key with a TTL of %v expired after only %v", when, ttl, lived)
 		}
 		is(when, "for ever")
 		is(when, "for two hours")

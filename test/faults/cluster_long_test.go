@@ -56,7 +56,7 @@ func TestSession_WritesRepeatedUnderASessionTakeEffectOnce(t *testing.T) {
 		count: 3,
 	}.run(t)
 	if r.Unknown > 0 {
-		t.Errorf("%d writes of unknown outcome, though each had time to be repeated", r.Unknown)
+		t.Errorf("%d writes have an unknown outcome, want 0 because each had time to be retried", r.Unknown)
 	}
 }
 
@@ -79,7 +79,8 @@ func TestRollingRestart_UnderLoadRefusesNothing(t *testing.T) {
 		count:  1,
 	}.run(t)
 	if r.Failed > 0 || r.Unknown > 0 {
-		t.Errorf("%d operations failed and %d are of unknown outcome, though a majority was there at all times", r.Failed, r.Unknown)
+		t.Errorf("%d operations failed and %d have an unknown outcome, want 0 because a majority was "+
+			"always available", r.Failed, r.Unknown)
 	}
 }
 

@@ -41,9 +41,9 @@ func TestCrash_BuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T
 	}
 	// Stop the node now, because the last kill rule could otherwise still fire.
 	c.n.Kill()
-	t.Logf("%d crashes at boundaries of about %d", struck, ops)
+	t.Logf("crashed %d times, out of about %d possible crash points", struck, ops)
 	if struck < len(boundaries)/2 {
-		t.Errorf("of %d boundaries only %d were reached", len(boundaries), struck)
+		t.Errorf("tried %d crash points but reached only %d, want at least half", len(boundaries), struck)
 	}
 }
 
@@ -64,9 +64,9 @@ func TestCrash_BuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing
 	}
 	for _, step := range steps {
 		step.Action = faultfs.Kill
-		when := fmt.Sprintf("killed at %v of %s, after it: %v", step.Kinds, step.Path, step.After)
+		when := fmt.Sprintf("killed at %v of %s (after the operation: %v)", step.Kinds, step.Path, step.After)
 		if killed, _ := c.run(step); !killed {
-			t.Errorf("%s: the script does not come there", when)
+			t.Errorf("%s: the script never reached this operation", when)
 			continue
 		}
 		c.intact(when + c.cutOrNot())
@@ -75,7 +75,7 @@ func TestCrash_BuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing
 	if err := c.n.CutPower(nil); err != nil {
 		t.Fatal(err)
 	}
-	c.intact("power cut at the end")
+	c.intact("power loss after the script")
 }
 
 // Each client increments its own counter and knows what every reply must be, so a skipped or
@@ -119,7 +119,7 @@ func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testi
 		}
 		if n.WaitReady(within(t)) != nil {
 			replays++
-			c.Event("%s was killed while it replayed", n)
+			c.Event("%s was killed during log replay", n)
 		}
 		// The node may have finished its replay before the kill rule fired.
 		n.Kill()
@@ -130,12 +130,12 @@ func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testi
 	}
 	stop()
 	if replays == 0 {
-		t.Error("it was never killed while it replayed: nothing is proved")
+		t.Error("the node was never killed during log replay, so the test did not exercise that case")
 	}
 	cl := c.Client(t)
 	for _, k := range counters {
 		if got, err := cl.Increment(within(t), k.name, 0); err != nil || got != k.n {
-			t.Errorf("%s was counted up %d times and is %d, %v", k.name, k.n, got, err)
+			t.Errorf("counter %s = %d, %v; want %d", k.name, got, err, k.n)
 		}
 	}
 }
@@ -148,7 +148,7 @@ func TestCrash_ClusterGoesOnWhenAnFsyncOfItsLeaderFails(t *testing.T) {
 	cl := c.Client(t)
 	leader := settle(t, c, cl, "k")
 	all := fill(within(t), t, cl, 50, 100)
-	c.Event("an fsync of %s fails", leader)
+	c.Event("injecting an fsync failure on %s", leader)
 	if err := leader.Order(failsOnce); err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,7 @@ func (c *crasher) put(i int) bool {
 		c.may[key] = append(slices.Clone(c.may[key]), value)
 		return false
 	case r.Status != wire.OK:
-		c.t.Fatalf("put: %s %s", r.Status, r.Body)
+		c.t.Fatalf("Put returned %s %s, want OK", r.Status, r.Body)
 	}
 	c.may[key] = []string{value}
 	return true
@@ -123,7 +123,7 @@ func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 	}
 	code, err := c.n.ExpectExit(within(c.t))
 	if err != nil || code != -1 {
-		c.t.Fatalf("it has not been killed but ended with %d, %v: %s", code, err, c.n.Log(1))
+		c.t.Fatalf("ExpectExit() = %d, %v; want the node to be killed by a signal; log: %s", code, err, c.n.Log(1))
 	}
 	return true, 0
 }
@@ -134,16 +134,17 @@ func (c *crasher) intact(when string) {
 	c.t.Helper()
 	c.n.Order(faultfs.Orders{})
 	if err := c.n.Start(within(c.t)); err != nil {
-		c.t.Fatalf("%s: the node does not start again: %v", when, err)
+		c.t.Fatalf("%s: the node failed to restart: %v", when, err)
 	}
 	for key, values := range c.may {
 		r, err := c.n.Get(within(c.t), key, wire.Linearizable)
 		if err != nil || r.Status != wire.OK || !slices.Contains(values, string(r.Body)) {
-			c.t.Errorf("%s: %s is %s %.20q, which is none of %d that it may be (%v)", when, key, r.Status, r.Body, len(values), err)
+			c.t.Errorf("%s: Get(%s) = %s %.20q, want one of the %d allowed values (error: %v)",
+				when, key, r.Status, r.Body, len(values), err)
 		}
 	}
 	if !c.put(0) {
-		c.t.Errorf("%s: it has ended: %s", when, c.n.Log(1))
+		c.t.Errorf("%s: the node exited after recovery: %s", when, c.n.Log(1))
 	}
 }
 
@@ -160,7 +161,7 @@ func (c *crasher) cutOrNot() (what string) {
 	if err := c.n.CutPower(keep); err != nil {
 		c.t.Fatal(err)
 	}
-	return fmt.Sprintf(", power cut, with luck: %v", keep != nil)
+	return fmt.Sprintf(", then power loss (some unsynced data kept: %v)", keep != nil)
 }
 
 // failsOnce makes the next fsync of the log fail.
@@ -177,7 +178,7 @@ func endsWithReason(t *testing.T, n *clustertest.Node) {
 		t.Fatal(err)
 	}
 	if said := n.Log(30); code != 1 || !strings.Contains(said, "continuing could lose data") || !strings.Contains(said, "input/output error") {
-		t.Errorf("it ended with %d: %s", code, said)
+		t.Errorf("exit code %d, want 1 and a log message about the failed fsync; log: %s", code, said)
 	}
 }
 
@@ -190,7 +191,7 @@ func TestCrash_BuiltServerEndsWhenAnFsyncFailsOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r, err := n.Put(within(t), "lost", "perhaps"); err == nil && r.Status == wire.OK {
-		t.Error("a write whose fsync has failed was acknowledged")
+		t.Error("a write was acknowledged although its fsync failed")
 	}
 	endsWithReason(t, n)
 	n.Order(faultfs.Orders{})

@@ -149,15 +149,15 @@ func refused(t *testing.T, n *clustertest.Node, names ...string) {
 		}
 		said := n.Log(1)
 		if code != 1 || !strings.HasPrefix(said, "vega-server: ") {
-			t.Errorf("it ended with %d: %s", code, said)
+			t.Errorf("exit code %d, want 1 and an error message; output: %s", code, said)
 		}
 		for _, name := range names {
 			if !strings.Contains(said, name) {
-				t.Errorf("the refusal does not name %q: %s", name, said)
+				t.Errorf("the startup error does not mention %q: %s", name, said)
 			}
 		}
 		if wrong := before.differences(readFiles(t, n.DataDir)); wrong != "" {
-			t.Errorf("the refused start has changed %s", wrong)
+			t.Errorf("the failed startup modified these files: %s", wrong)
 		}
 	}
 }
@@ -172,7 +172,7 @@ func shows(t *testing.T, n *clustertest.Node, all map[string]string) {
 		case err != nil:
 			t.Fatal(err)
 		case value == "" && r.Status != wire.NotFound, value != "" && (r.Status != wire.OK || string(r.Body) != value):
-			t.Errorf("%s is %s %.20q, want %.20q", key, r.Status, r.Body, value)
+			t.Errorf("Get(%s) = %s %.20q, want %.20q", key, r.Status, r.Body, value)
 		}
 	}
 }
@@ -188,7 +188,7 @@ func lone(t *testing.T, o clustertest.Options) *clustertest.Node {
 func puts(t *testing.T, n *clustertest.Node, key, value string) {
 	t.Helper()
 	if r, err := n.Put(within(t), key, value); err != nil || r.Status != wire.OK {
-		t.Fatalf("put %s: %s %s, %v", key, r.Status, r.Body, err)
+		t.Fatalf("Put(%s) = %s %s, %v; want OK", key, r.Status, r.Body, err)
 	}
 }
 
@@ -236,7 +236,8 @@ func TestDamage_BuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 	for _, k := range cuts {
 		with.but(firstSegment, log[:k]+strings.Repeat("\x00", len(log)-k)).write(t, n.DataDir)
 		if ok, said := checked(t, n.DataDir); !ok {
-			t.Errorf("cut at %d of %d to %d: check: %s", k, begin, end, said)
+			t.Errorf("log cut at offset %d in the batch at %d to %d: vega-server check failed: %s",
+				k, begin, end, said)
 		}
 		if err := n.Start(within(t)); err != nil {
 			t.Fatal(err)
@@ -284,14 +285,14 @@ func TestDamage_BuiltServerRefusesADamagedLogAndNamesThePlace(t *testing.T) {
 	end := len(bytes.TrimRight([]byte(log), "\x00"))
 	length := min(one[1]-one[0], two[1]-two[0])
 	damages := map[string]string{
-		"a batch in another's place": log[:two[0]] + log[one[0]:one[0]+length] + log[two[0]+length:],
-		"a sector of zeros":          log[:8<<10] + strings.Repeat("\x00", 512) + log[8<<10+512:],
-		"a sector twice":             log[:8<<10] + log[5<<10:5<<10+512] + log[8<<10+512:],
-		"a bit of the header":        flipped(log, rng.IntN(4096), rng.IntN(8)),
+		"a batch copied over another": log[:two[0]] + log[one[0]:one[0]+length] + log[two[0]+length:],
+		"a zeroed sector":             log[:8<<10] + strings.Repeat("\x00", 512) + log[8<<10+512:],
+		"a duplicated sector":         log[:8<<10] + log[5<<10:5<<10+512] + log[8<<10+512:],
+		"a bit flipped in the header": flipped(log, rng.IntN(4096), rng.IntN(8)),
 	}
 	for range 3 {
 		at := 4096 + rng.IntN(end-1000-4096)
-		damages[fmt.Sprint("a bit at ", at)] = flipped(log, at, rng.IntN(8))
+		damages[fmt.Sprint("a bit flipped at offset ", at)] = flipped(log, at, rng.IntN(8))
 	}
 	for name, damaged := range damages {
 		t.Log(name)
@@ -299,7 +300,7 @@ func TestDamage_BuiltServerRefusesADamagedLogAndNamesThePlace(t *testing.T) {
 		path := filepath.Join(n.DataDir, firstSegment)
 		refused(t, n, path, "vega-server check")
 		if ok, said := checked(t, n.DataDir); ok || !strings.Contains(said, path) {
-			t.Errorf("check: %v %s", ok, said)
+			t.Errorf("vega-server check: ok = %v, want a failure that names the segment; output: %s", ok, said)
 		}
 	}
 	all.write(t, n.DataDir)

@@ -33,7 +33,7 @@ func TestStalledDisk_LeaderWhoseDiskStallsStopsNobodyAndAnswersNothingStale(t *t
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
 	leader := settle(t, c, cl, "k")
-	c.Event("the disk of %s stalls", leader)
+	c.Event("stalling the disk of %s", leader)
 	if err := leader.FreezeDisk(waitLimit); err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestStalledDisk_LeaderWhoseDiskStallsStopsNobodyAndAnswersNothingStale(t *t
 	for ctx.Err() == nil {
 		for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease} {
 			if r, err := leader.Get(ctx, "k", level); err == nil && r.Status == wire.OK && string(r.Body) != "after" {
-				t.Fatalf("a stale read, level %d: %q", level, r.Body)
+				t.Fatalf(`stale read at consistency level %d: got %q, want "after"`, level, r.Body)
 			}
 		}
 	}

@@ -35,11 +35,11 @@ func TestFullDisk_NodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testi
 		}
 	}
 	if !errors.Is(err, client.ErrNoSpace) {
-		t.Fatalf("on a full disk: %v", err)
+		t.Fatalf("Put on a full disk = %v, want ErrNoSpace", err)
 	}
 	for i := range acknowledged + 1 {
 		if got, err := cl.Get(ctx, fmt.Sprint("k", i)); err != nil || len(got) != len(value) {
-			t.Fatalf("read on a full disk: %v", err)
+			t.Fatalf("Get on a full disk did not return the acknowledged value (error: %v)", err)
 		}
 	}
 	if err := c.Node(1).FreeDisk(); err != nil {
@@ -50,13 +50,13 @@ func TestFullDisk_NodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testi
 		return err
 	})
 	if err != nil {
-		t.Errorf("after there is space again: %v", err)
+		t.Errorf("Put still fails after space was freed: %v", err)
 	}
 	if err := c.Node(1).Restart(ctx); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := cl.Get(ctx, fmt.Sprint("k", acknowledged)); err != nil || len(got) != len(value) {
-		t.Errorf("after a restart: %v", err)
+		t.Errorf("Get after a restart did not return the last acknowledged value (error: %v)", err)
 	}
 }
 
@@ -75,15 +75,15 @@ func TestStalledDisk_NodeWithAStalledDiskAcknowledgesNothingAndAnswersReads(t *t
 	brief, cancelBrief := context.WithTimeout(ctx, 2*time.Second)
 	defer cancelBrief()
 	if _, err := cl.Put(brief, "k", []byte("meanwhile")); !errors.Is(err, client.ErrUnknownOutcome) {
-		t.Errorf("a write on a stalled disk: %v", err)
+		t.Errorf("Put on a stalled disk = %v, want ErrUnknownOutcome", err)
 	}
 	if got, err := cl.Get(ctx, "other"); err != nil || string(got) != "value" {
-		t.Errorf("a read on a stalled disk: %q, %v", got, err)
+		t.Errorf(`Get on a stalled disk = %q, %v; want "value"`, got, err)
 	}
 	brief, cancelBrief = context.WithTimeout(ctx, time.Second)
 	defer cancelBrief()
 	if got, err := cl.Get(brief, "k"); err == nil {
-		t.Errorf("a read has seen a write that is not durable: %q", got)
+		t.Errorf("Get returned %q, a write that is not durable yet", got)
 	}
 	if err := c.Node(1).ThawDisk(); err != nil {
 		t.Fatal(err)

@@ -31,7 +31,7 @@ func fill(ctx context.Context, t *testing.T, cl *client.Client, n, size int) map
 				if _, err := cl.Put(ctx, key, []byte(value)); err == nil {
 					written[w][key] = value
 				} else if ctx.Err() == nil && !errors.Is(err, client.ErrUnknownOutcome) {
-					t.Errorf("put: %v", err)
+					t.Errorf("Put failed: %v", err)
 				}
 			}
 		})
@@ -54,7 +54,7 @@ func snapshots(t *testing.T, c *clustertest.Cluster) {
 			continue
 		}
 		if r, err := n.Ask(within(t), wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait}); err != nil || r.Status != wire.OK {
-			t.Fatalf("%s: snapshot: %s %s, %v", n, r.Status, r.Body, err)
+			t.Fatalf("%s: snapshot request = %s %s, %v; want OK", n, r.Status, r.Body, err)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 		for key, value := range held {
 			got, err := cl.Get(within(t), key)
 			if err != nil || !bytes.Equal(got, value) {
-				t.Fatalf("%s: a linearizable read of %s: %d bytes, %v", when, key, len(got), err)
+				t.Fatalf("%s: Get(%s) returned %d bytes, %v; want the acknowledged value", when, key, len(got), err)
 			}
 		}
 	}
@@ -58,7 +58,7 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 	i := 0
 	for ; i < 200; i++ { // enough to fill more than one log segment
 		if err := put(i); err != nil {
-			t.Fatalf("write %d beside one full disk: %v", i, err)
+			t.Fatalf("write %d failed with only one disk full: %v", i, err)
 		}
 	}
 	readAll("one disk is full")
@@ -76,25 +76,25 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 		err = put(i)
 	}
 	if !errors.Is(err, client.ErrNoSpace) {
-		t.Fatalf("a write on full disks: %v", err)
+		t.Fatalf("Put with all disks full = %v, want ErrNoSpace", err)
 	}
 	began := time.Now()
 	for j := range 10 {
 		if err := put(i + j); err != nil && !errors.Is(err, client.ErrNoSpace) {
-			t.Errorf("a write on full disks: %v", err)
+			t.Errorf("Put with all disks full = %v, want success or ErrNoSpace", err)
 		}
 	}
-	t.Logf("ten further writes were answered within %v", time.Since(began))
+	t.Logf("ten more writes returned within %v", time.Since(began))
 	readAll("all disks are full")
 	some := "k0"
 	for _, n := range c.Nodes() {
 		for _, level := range []wire.Consistency{wire.Local, wire.Bounded, wire.Lease} {
 			r, err := n.Get(within(t), some, level)
 			if err == nil && r.Status == wire.OK && !bytes.Equal(r.Body, held[some]) {
-				t.Errorf("%s, level %v: another value", n, level)
+				t.Errorf("%s: a read at level %v returned the wrong value", n, level)
 			}
 			if level == wire.Local && (err != nil || r.Status != wire.OK) {
-				t.Errorf("%s answers no local read: %v", n, err)
+				t.Errorf("%s: a local read did not succeed (error: %v)", n, err)
 			}
 		}
 	}
@@ -102,13 +102,13 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 	if leader, err = c.LeaderOf(within(t), some); err != nil {
 		t.Fatal(err)
 	}
-	c.Event("%s restarts on its full disk", leader)
+	c.Event("restarting %s with a full disk", leader)
 	if err := leader.Restart(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	readAll("one was restarted")
+	readAll("after a restart")
 
-	c.Event("there is space again")
+	c.Event("freeing disk space")
 	for _, n := range c.Nodes() {
 		if err := n.FreeDisk(); err != nil {
 			t.Fatal(err)
@@ -116,12 +116,12 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 	}
 	// Recovery must not have to wait for a failed snapshot to be retried, which happens after 30 s.
 	if took := mustPut(t, cl, "after", "after"); took > 25*time.Second {
-		t.Errorf("the first write took %v", took)
+		t.Errorf("the first write after freeing space took %v, want at most 25s", took)
 	} else {
-		c.Event("a write was taken after %v", took)
+		c.Event("a write succeeded after %v", took)
 	}
-	readAll("there is space again")
-	c.Event("the end")
+	readAll("after freeing space")
+	c.Event("test finished")
 }
 
 // The test writes three times the capacity of a disk, with snapshot-log-bytes set so high that the
@@ -139,5 +139,5 @@ func TestFullDisk_LogsThatFillTheirDisksAreShortened(t *testing.T) {
 	for i := range 3 * diskBytes / (256 << 10) {
 		longest = max(longest, mustPut(t, cl, fmt.Sprint("k", i%16), string(bytes.Repeat([]byte{byte(i)}, 256<<10))))
 	}
-	t.Logf("the longest wait for a write: %v", longest)
+	t.Logf("the slowest write took %v", longest)
 }

@@ -24,7 +24,7 @@ func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 	joined := c.Nodes()[1:]
 	n := joined[rng.IntN(len(joined))]
 	if r, err := n.Ask(ctx, wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait}); err != nil || r.Status != wire.OK {
-		return nil, fmt.Errorf("%s: snapshot: %s %s, %w", n, r.Status, r.Body, err)
+		return nil, fmt.Errorf("%s: snapshot request returned %s %s, %w", n, r.Status, r.Body, err)
 	}
 	n.Kill()
 	heal := func(ctx context.Context) error {
@@ -38,12 +38,13 @@ func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 			}
 			for _, of := range s.Nodes {
 				if len(of.Damaged) > 0 {
-					return fmt.Errorf("%s has damaged partitions: %v", of.ID, of.Damaged)
+					return fmt.Errorf("%s has corrupt partitions: %v", of.ID, of.Damaged)
 				}
 			}
 			for _, p := range s.Partitions {
 				if p.Moving || len(p.Replicas) < s.Replicas {
-					return fmt.Errorf("partition %d has %d copies, moving: %v", p.Number, len(p.Replicas), p.Moving)
+					return fmt.Errorf("partition %d has %d replicas (moving: %v)",
+						p.Number, len(p.Replicas), p.Moving)
 				}
 			}
 			return nil
@@ -73,14 +74,15 @@ func TestHeal_DamagedSnapshotsAreMadeUpForByTheOtherNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
-		faults: []clustertest.Fault{{Name: "snapshots damaged", For: 100 * time.Millisecond, Inject: damagedSnapshots}},
-		count:  3, calm: 200 * time.Millisecond,
+		faults: []clustertest.Fault{{Name: "corrupt snapshots",
+			For: 100 * time.Millisecond, Inject: damagedSnapshots}},
+		count: 3, calm: 200 * time.Millisecond,
 	}.run(t)
 	healed := 0
 	for _, n := range c.Nodes() {
 		healed += len(readFiles(t, n.DataDir).named("damaged/*.bad"))
 	}
 	if healed == 0 {
-		t.Error("nothing was damaged beyond what a node could mend by itself: the test proves nothing")
+		t.Error("no snapshot was quarantined, so the test did not exercise recovery from other nodes")
 	}
 }

@@ -44,7 +44,7 @@ func TestFailover_OnlyDelaysCommandsWithoutKeys(t *testing.T) {
 	leader.Kill()
 	for i, command := range commands {
 		if reply := clients[i].Receive(); resptest.Lost(reply) || reply[0] == '-' {
-			t.Errorf("%s returned %q", command, reply)
+			t.Errorf("%s returned %q, want a successful reply", command, reply)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func TestBroadcast_RetryRunsOnlyIfHarmless(t *testing.T) {
 		retry := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandToAll | wire.CommandRetry}
 		retry.Body = wire.AppendCommand(nil, 2, test.args)
 		if reply, err := node.Ask(within(t), retry); err != nil || reply.Status != test.want {
-			t.Errorf("a retry of %s got %s, %v, want %s", test.args, reply.Status, err, test.want)
+			t.Errorf("retrying %s returned %s, %v; want %s", test.args, reply.Status, err, test.want)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func holds(t *testing.T, n *clustertest.Node, all map[string]string) {
 		err := clustertest.Poll(ctx, func() error {
 			r, err := n.Get(ctx, key, wire.Local)
 			if err == nil && (r.Status != wire.OK || string(r.Body) != value) {
-				err = fmt.Errorf("%s: %s shows %s, %.10q and not %.10q", key, n, r.Status, r.Body, value)
+				err = fmt.Errorf("local read of %s on %s = %s, %.10q; want %.10q", key, n, r.Status, r.Body, value)
 			}
 			return err
 		})
@@ -73,8 +73,8 @@ func TestLaggingReplica_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 		t.Fatal(err)
 	}
 	holds(t, n, all)
-	if !strings.Contains(n.Log(10_000), "a snapshot was installed") {
-		t.Error("it was caught up without a snapshot: nothing is proved")
+	if !strings.Contains(n.Log(10_000), "installed a snapshot") {
+		t.Error("the node caught up without a snapshot, so the test did not exercise snapshot installation")
 	}
 	if err := c.WaitSettled(within(t)); err != nil {
 		t.Error(err)

@@ -43,7 +43,8 @@ func TestLargeValue_OnASlowNetworkCostsNoElection(t *testing.T) {
 	// A busy machine may cause a few elections. If heartbeats were delayed, each value would cause
 	// several in every partition.
 	if elections := electionsSoFar(t, c) - before; elections > 3*options.Partitions {
-		t.Errorf("%d elections while %d values were written", elections, values)
+		t.Errorf("%d elections occurred while %d values were written, want at most 3 per partition",
+			elections, values)
 	}
 }
 

@@ -70,11 +70,11 @@ func TestFormat_BuiltServerRefusesWhatALaterVersionWrote(t *testing.T) {
 	for what, later := range map[string]struct {
 		file, text, says string
 	}{
-		"the manifest":        {"VEGA", reworded(whole["VEGA"], "vega-directory 1", "vega-directory 99"), "newer format"},
-		"the floors":          {"FLOORS", reworded(whole["FLOORS"], "vegadb-floors 1", "vegadb-floors 99"), "newer format"},
-		"a file of the log":   {firstSegment, versioned(whole[firstSegment], 8, 4092, 99), "version 99"},
-		"a snapshot":          {snap, versioned(whole[snap], 8, 124, 99), "version 99"},
-		"an entry of the log": {"", "\xee from a later version, long enough for a header", "index "},
+		"the manifest":    {"VEGA", reworded(whole["VEGA"], "vega-directory 1", "vega-directory 99"), "newer format"},
+		"the FLOORS file": {"FLOORS", reworded(whole["FLOORS"], "vegadb-floors 1", "vegadb-floors 99"), "newer format"},
+		"a log segment":   {firstSegment, versioned(whole[firstSegment], 8, 4092, 99), "version 99"},
+		"a snapshot":      {snap, versioned(whole[snap], 8, 124, 99), "version 99"},
+		"a log entry":     {"", "\xee from a later version, long enough for a header", "index "},
 	} {
 		t.Log(what)
 		if later.file != "" {

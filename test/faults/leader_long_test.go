@@ -31,7 +31,7 @@ func TestLeader_PausedLeaderWithReadsQueuedAnswersNothingStale(t *testing.T) {
 		asked.Go(func() {
 			r, err := leader.Get(ctx, "k", level)
 			if counts && err == nil && r.Status == wire.OK && string(r.Body) != "after" {
-				t.Errorf("a stale read, level %d: %q", level, r.Body)
+				t.Errorf(`stale read at consistency level %d: got %q, want "after"`, level, r.Body)
 			}
 		})
 	}
@@ -39,7 +39,7 @@ func TestLeader_PausedLeaderWithReadsQueuedAnswersNothingStale(t *testing.T) {
 		ask(wire.Linearizable, false)
 	}
 	took := mustPut(t, cl, "k", "after")
-	t.Logf("the others took a write after %s", took.Round(time.Millisecond))
+	t.Logf("the other nodes accepted a write after %s", took.Round(time.Millisecond))
 	for range 20 {
 		ask(wire.Linearizable, true)
 		ask(wire.Lease, true)
@@ -74,19 +74,19 @@ func TestLeader_ServiceGoesOnWithOneDirectionOrOneSideCut(t *testing.T) {
 		name string
 		cuts [][2]int
 	}{
-		{"the leader is not heard by one", [][2]int{{leader, one}}},
-		{"the leader does not hear one", [][2]int{{one, leader}}},
-		{"the leader is heard by nobody", [][2]int{{leader, one}, {leader, two}}},
-		{"the leader hears nobody", [][2]int{{one, leader}, {two, leader}}},
-		{"the leader and one other do not talk", [][2]int{{leader, one}, {one, leader}}},
-		{"the two others do not talk", [][2]int{{one, two}, {two, one}}},
+		{"the leader cannot reach one follower", [][2]int{{leader, one}}},
+		{"one follower cannot reach the leader", [][2]int{{one, leader}}},
+		{"the leader cannot reach any follower", [][2]int{{leader, one}, {leader, two}}},
+		{"no follower can reach the leader", [][2]int{{one, leader}, {two, leader}}},
+		{"the leader and one follower are disconnected", [][2]int{{leader, one}, {one, leader}}},
+		{"the two followers are disconnected", [][2]int{{one, two}, {two, one}}},
 	} {
 		if err := c.WaitSettled(within(t)); err != nil {
 			t.Fatal(err)
 		}
 		leads := settle(t, c, cl, "k")
 		nodes := append([]*clustertest.Node{leads}, c.Others(leads)...)
-		c.Event("%s (%s leads)", cut.name, leads)
+		c.Event("%s (the leader is %s)", cut.name, leads)
 		for _, d := range cut.cuts {
 			if err := c.Network.Block(nodes[d[0]].Number, nodes[d[1]].Number); err != nil {
 				t.Fatal(err)
@@ -95,7 +95,8 @@ func TestLeader_ServiceGoesOnWithOneDirectionOrOneSideCut(t *testing.T) {
 		first := mustPut(t, cl, "k", fmt.Sprint("first ", i))
 		elapse(t, time.Second) // let any elections finish
 		later := mustPut(t, cl, "k", fmt.Sprint("later ", i))
-		t.Logf("%s: a write took %s, and %s a second later", cut.name, first.Round(time.Millisecond), later.Round(time.Millisecond))
+		t.Logf("%s: the first write took %s, and another one a second later took %s",
+			cut.name, first.Round(time.Millisecond), later.Round(time.Millisecond))
 		if got, err := cl.Get(within(t), "k"); err != nil || string(got) != fmt.Sprint("later ", i) {
 			t.Errorf("%s: Get = %q, %v; want the latest write", cut.name, got, err)
 		}

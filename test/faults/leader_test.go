@@ -38,7 +38,7 @@ func mustPut(t *testing.T, cl *client.Client, key, value string) time.Duration {
 		return err
 	})
 	if err != nil {
-		t.Fatalf("nobody takes a write: %v", err)
+		t.Fatalf("no node accepted the write: %v", err)
 	}
 	return time.Since(began)
 }
@@ -58,10 +58,10 @@ func isolate(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) (heal fu
 			}
 		}
 	}
-	c.Event("%s is cut off", n)
+	c.Event("%s is isolated", n)
 	each(c.Network.Block)
 	return func() {
-		c.Event("%s is back", n)
+		c.Event("%s is reconnected", n)
 		each(c.Network.Unblock)
 	}
 }
@@ -78,27 +78,27 @@ func TestLeader_CutOffCommitsNothingAndAnswersNoLinearizableRead(t *testing.T) {
 	for i := range 4 {
 		asked.Go(func() {
 			if r, err := leader.Put(ctx, "k", fmt.Sprint("cut off ", i)); err == nil && r.Status == wire.OK {
-				t.Errorf("it has acknowledged a write: version %d", r.Version)
+				t.Errorf("the isolated leader acknowledged a write with version %d", r.Version)
 			}
 		})
 		asked.Go(func() {
 			if r, err := leader.Get(ctx, "k", wire.Linearizable); err == nil && r.Status == wire.OK {
-				t.Errorf("it has answered a linearizable read: %q", r.Body)
+				t.Errorf("the isolated leader served a linearizable read: %q", r.Body)
 			}
 		})
 	}
 	took := mustPut(t, cl, "k", "after")
-	t.Logf("the others took a write after %s", took.Round(time.Millisecond))
+	t.Logf("the other nodes accepted a write after %s", took.Round(time.Millisecond))
 	time.AfterFunc(2*time.Second, cancel)
 	for ctx.Err() == nil {
 		if r, err := leader.Get(ctx, "k", wire.Linearizable); err == nil && r.Status == wire.OK {
-			t.Fatalf("it has answered a linearizable read: %q", r.Body)
+			t.Fatalf("the isolated leader served a linearizable read: %q", r.Body)
 		}
 	}
 	asked.Wait()
 	heal()
 	if got, err := cl.Get(within(t), "k"); err != nil || string(got) != "after" {
-		t.Errorf("at the end: %q, %v", got, err)
+		t.Errorf(`after healing, Get(k) = %q, %v; want "after"`, got, err)
 	}
 	follows(t, leader, "k", "after")
 }
@@ -110,7 +110,7 @@ func follows(t *testing.T, n *clustertest.Node, key, value string) {
 	err := clustertest.Poll(ctx, func() error {
 		r, err := n.Get(ctx, key, wire.Local)
 		if err == nil && (r.Status != wire.OK || string(r.Body) != value) {
-			err = fmt.Errorf("%s shows %s, %q and not %q", n, r.Status, r.Body, value)
+			err = fmt.Errorf("local read on %s = %s, %q; want %q", n, r.Status, r.Body, value)
 		}
 		return err
 	})
@@ -164,9 +164,9 @@ func disturbsNothing(t *testing.T, c *clustertest.Cluster, victim *clustertest.N
 		if others > 0 && disturbed == 0 {
 			return
 		}
-		t.Logf("%d of %d partitions that other nodes lead have had an election", disturbed, others)
+		t.Logf("%d of the %d partitions led by other nodes held an election", disturbed, others)
 	}
-	t.Errorf("%s disturbs the others", victim)
+	t.Errorf("%s caused elections in other nodes' partitions in every attempt", victim)
 }
 
 // elapse sleeps for d or until the test finishes. Tests use it to show that something does not

@@ -24,21 +24,22 @@ func TestLimits_BuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
 	const mark = "never to be kept"
 	_, tooLong := cl.Put(within(t), "key", []byte(mark+strings.Repeat("x", limit)))
 	_, longKey := cl.Put(within(t), mark+strings.Repeat("k", 1<<20), []byte("value"))
-	for what, err := range map[string]error{"a value beyond the limit": tooLong, "a key beyond the limit": longKey} {
+	for what, err := range map[string]error{"an oversized value": tooLong, "an oversized key": longKey} {
 		if !errors.Is(err, client.ErrTooLarge) {
 			t.Errorf("Put of %s = %v, want ErrTooLarge", what, err)
 		}
 	}
 	for name, text := range readFiles(t, n.DataDir) {
 		if strings.Contains(text, mark) {
-			t.Errorf("what was refused is in %s", name)
+			t.Errorf("%s contains data from a rejected write", name)
 		}
 	}
 	largest := strings.Repeat("x", limit)
 	second, err := cl.Put(within(t), "key", []byte(largest))
 	// Versions are log indexes, so a gap would mean that a rejected write was logged.
 	if err != nil || second != first+1 {
-		t.Errorf("the largest value: version %d after %d, %v", second, first, err)
+		t.Errorf("Put of the largest value = version %d after version %d, %v; want consecutive versions",
+			second, first, err)
 	}
 	if err := n.Restart(within(t)); err != nil {
 		t.Fatal(err)

@@ -92,7 +92,7 @@ func stop(t *testing.T, child *os.Process) {
 			return clustertest.Stop(err)
 		}
 		if !now.Stopped() {
-			return errors.New("it goes on after SIGSTOP")
+			return errors.New("the process is still running after SIGSTOP")
 		}
 		return nil
 	})
@@ -124,7 +124,7 @@ func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, orders
 	}
 	says = bufio.NewReader(out)
 	if line, err := says.ReadString('\n'); line != "locked\n" {
-		t.Fatalf("the holder says %q, %v", line, err)
+		t.Fatalf(`the holder printed %q, %v; want "locked"`, line, err)
 	}
 	return holder, orders, says
 }
@@ -139,28 +139,29 @@ func TestLock_HolderPausedPastItsLeaseIsRefused(t *testing.T) {
 	mustPut(t, cl, "guarded", "by nobody")
 	holder, orders, says := startHolder(t, c)
 	stop(t, holder.Process)
-	c.Event("the holder is stopped")
+	c.Event("the holder is suspended")
 	if _, err := io.WriteString(orders, "write\n"); err != nil {
 		t.Fatal(err)
 	}
 	second, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: waitLimit, Owner: "second"})
 	if err != nil {
-		t.Fatalf("the lease does not end: %v", err)
+		t.Fatalf("Acquire failed although the first lease should have expired: %v", err)
 	}
-	c.Event("the lock is taken")
+	c.Event("the second client acquired the lock")
 	mustPut(t, cl, "guarded", "by the second")
 	if err := holder.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	rest, err := io.ReadAll(says)
 	if err := errors.Join(err, holder.Wait()); err != nil || string(rest) != "written: refused\nlock: the lock is lost\n" {
-		t.Errorf("the holder says %q, %v", rest, err)
+		t.Errorf("the holder printed %q, %v; want a rejected write and a lost lock", rest, err)
 	}
 	if got, err := cl.Get(within(t), "guarded"); err != nil || string(got) != "by the second" {
-		t.Errorf("it is %q, %v", got, err)
+		t.Errorf("Get(guarded) = %q, %v; want the second holder's value", got, err)
 	}
 	if owner, _, err := recipes.Leader(within(t), cl, "lock"); owner != "second" || second.Context().Err() != nil {
-		t.Errorf("the lock is that of %q, %v, %v", owner, err, context.Cause(second.Context()))
+		t.Errorf(`lock owner = %q, %v (lock context: %v); want "second" to still hold it`,
+			owner, err, context.Cause(second.Context()))
 	}
 }
 
@@ -182,7 +183,7 @@ func TestLock_OfAKilledHolderIsFreeSoon(t *testing.T) {
 		t.Fatal(err)
 	}
 	if next.Token() <= before.Version {
-		t.Errorf("token %d after version %d", next.Token(), before.Version)
+		t.Errorf("Token() = %d, want more than the previous lock's version %d", next.Token(), before.Version)
 	}
 	next.Release()
 	_ = holder.Wait() // fails because the holder was killed

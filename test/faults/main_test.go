@@ -27,9 +27,9 @@ import (
 )
 
 var (
-	lasting = flag.Duration("lasting", 0, "how long each test of this package injects faults; 0: for a few faults")
-	older   = flag.String("older", "", "path of an older vega-server, from which a cluster is upgraded: see make test-upgrade")
-	seedSet = flag.Uint64("seed", 0, "seed of every random choice; 0: that of suite.Seed")
+	lasting = flag.Duration("lasting", 0, "how long each test injects faults; if 0, each test injects only a few")
+	older   = flag.String("older", "", "path to an older vega-server binary to upgrade from (see make test-upgrade)")
+	seedSet = flag.Uint64("seed", 0, "seed for all random choices; if 0, suite.Seed chooses it")
 )
 
 func TestMain(m *testing.M) {

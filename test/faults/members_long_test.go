@@ -33,13 +33,13 @@ func TestMembers_WipedNodeComesBackUnderANewIdentityOnly(t *testing.T) {
 	}
 	fresh, err := n.ID()
 	if err != nil || fresh == old {
-		t.Fatalf("it has the identity %s again, whose votes it has forgotten (%v)", fresh, err)
+		t.Fatalf("ID() = %s, %v; want a new ID, because the wiped node has lost the record of its votes", fresh, err)
 	}
 	err = clustertest.Poll(within(t), func() error {
 		return c.Command(within(t), wire.AdminRequest{Op: wire.AdminRemove, Node: old, Force: true}, nil)
 	})
 	if err != nil {
-		t.Fatalf("remove what it was before: %v", err)
+		t.Fatalf("removing the node's old ID: %v", err)
 	}
 	if err := c.WaitSettled(within(t)); err != nil {
 		t.Error(err)
@@ -80,7 +80,7 @@ func TestMembers_RemovedNodeThatReturnsDisturbsNothing(t *testing.T) {
 	}
 	for _, member := range s.Nodes {
 		if member.ID == id && member.State != wire.NodeRemoved {
-			t.Errorf("it is a member again: %s", member.State)
+			t.Errorf("the removed node is in state %s, want it to stay removed", member.State)
 		}
 	}
 	n.Kill() // it may also have exited on its own

@@ -65,7 +65,10 @@ func startMeasured(t *testing.T, nodes int) *measured {
 	m := &measured{t: t, node: c.Node(1), most: most, single: nodes == 1}
 	m.addr = m.node.Addr
 	m.lastError.Store(new(error))
-	t.Cleanup(func() { t.Logf("at most %d MiB were resident, of %d", m.highest>>20, m.most>>20) })
+	t.Cleanup(func() {
+		t.Logf("peak resident memory was %d MiB; the formula allows %d MiB",
+			m.highest>>20, m.most>>20)
+	})
 	return m
 }
 
@@ -77,14 +80,14 @@ func (m *measured) check(what string) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.node.Pid()))
 	found := peakLine.FindSubmatch(status)
 	if found == nil {
-		m.t.Fatalf("%.200s: the server has ended: %v\n%s", what, err, m.node.Log(30))
+		m.t.Fatalf("%.200s: the server has exited: %v\n%s", what, err, m.node.Log(30))
 	}
 	peak, _ := strconv.ParseInt(string(found[1]), 10, 64)
 	m.highest = max(m.highest, peak<<10)
 	if peak<<10 <= m.most {
 		return
 	}
-	m.t.Errorf("%.100s: %d MiB were resident, and the formula allows %d", what, peak>>10, m.most>>20)
+	m.t.Errorf("%.100s: peak resident memory = %d MiB, want at most %d MiB", what, peak>>10, m.most>>20)
 	// Restart to reset the peak, so that this failure is not blamed on later requests too.
 	if err := m.node.Restart(within(m.t)); err != nil {
 		m.t.Fatal(err)
@@ -118,7 +121,7 @@ func (m *measured) run(requests ...[]string) (succeeded int) {
 		case err == nil:
 			succeeded++
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			m.t.Errorf("%.200q: no reply", requests[len(requests)-1])
+			m.t.Errorf("%.200q: timed out waiting for a reply", requests[len(requests)-1])
 			return 0
 		case !errors.As(err, new(resp.ServerError)):
 			return max(succeeded-1, 0) // do not count the reply to QUIT
@@ -183,13 +186,13 @@ func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 		m.run(append([]string{"COMMAND", sub}, slices.Repeat([]string{"acl"}, 80_000)...))
 		m.check("COMMAND " + sub)
 	}
-	t.Logf("%d of %d requests were executed", valid, tried)
+	t.Logf("%d of %d requests succeeded", valid, tried)
 	if valid < tried/3 {
-		t.Error("the generator makes too few valid requests")
+		t.Errorf("%d of %d generated requests were valid, want at least a third", valid, tried)
 	}
 	for group := range keyOfGroup {
 		if validByGroup[group] < 3 {
-			t.Errorf("%d requests of the group %s were valid, want at least 3", validByGroup[group], group)
+			t.Errorf("%d requests in group %s were valid, want at least 3", validByGroup[group], group)
 		}
 	}
 }
@@ -200,7 +203,7 @@ func TestMemory_StaysBelowTheFormulaForEveryScriptFunction(t *testing.T) {
 	defer conn.Close()
 	names := resptest.Strings(conn.Receive())
 	if len(names) < 100 {
-		t.Fatalf("got the functions %q, want at least 100", names)
+		t.Fatalf("script functions = %q, want at least 100", names)
 	}
 	for _, name := range names {
 		for _, arguments := range scriptArguments {
@@ -242,10 +245,10 @@ func manyClients(t *testing.T, m *measured) {
 	loads := map[string][][]string{
 		"unread replies":          many(40, get...),
 		"large replies":           many(2, append([]string{"HMGET", "{m}hash"}, times(14, "a")...)...),
-		"replies of writes":       many(4, "GETEX", "{m}string", "PERSIST"),
-		"lists of keys":           many(2, "KEYS", "*"),
+		"replies to writes":       many(4, "GETEX", "{m}string", "PERSIST"),
+		"key lists":               many(2, "KEYS", "*"),
 		"open transactions":       append(many(1, "MULTI"), many(3, "SET", "k", element)...),
-		"replies of transactions": slices.Concat(many(1, "MULTI"), many(14, get...), many(1, "EXEC")),
+		"replies to transactions": slices.Concat(many(1, "MULTI"), many(14, get...), many(1, "EXEC")),
 		"watched keys":            many(20, "WATCH", key),
 		"blocked commands":        many(1, slices.Concat([]string{"BLPOP"}, times(20, key), []string{"0"})...),
 		"many arguments":          many(1, slices.Concat([]string{"BLPOP"}, times(30_000, ""), []string{"0"})...),
@@ -268,7 +271,7 @@ func manyClients(t *testing.T, m *measured) {
 		// Each request gives the server another iteration in which to process the load.
 		for range 3 {
 			if m.run(small...) != len(small) {
-				t.Errorf("%s: small requests of another client fail: %v", name, *m.lastError.Load())
+				t.Errorf("%s: another client's small requests failed: %v", name, *m.lastError.Load())
 			}
 		}
 		for _, conn := range conns {

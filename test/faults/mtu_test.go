@@ -38,7 +38,7 @@ func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 		// for an election that the node may win on a busy machine.
 		elapsed := time.Since(f.began)
 		if allowed := backoffsWithin(elapsed); comebacks > allowed {
-			t.Fatalf("the node got partitions back %d times in %v, want at most %d", comebacks, elapsed, allowed)
+			t.Fatalf("the node regained leadership %d times in %v, want at most %d", comebacks, elapsed, allowed)
 		}
 		watchUntil = time.Now().Add(4 * handBackTime)
 		f.awaitNoLeadership()
@@ -83,7 +83,7 @@ func startWrongMTU(t *testing.T) *wrongMTU {
 	for _, peer := range c.Others(faulty) {
 		c.Link(faulty, peer).Swallow(largestPacket)
 	}
-	c.Event("large packets of %s vanish", faulty)
+	c.Event("dropping large packets from %s", faulty)
 	return &wrongMTU{t: t, cluster: c, nodeID: id, began: time.Now(), client: c.Client(t)}
 }
 

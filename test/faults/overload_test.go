@@ -35,7 +35,7 @@ func peakBytes(t *testing.T, n *clustertest.Node) int64 {
 			return size << 10
 		}
 	}
-	t.Fatal("no VmHWM")
+	t.Fatal("the process status has no VmHWM line")
 	return 0
 }
 
@@ -79,27 +79,27 @@ func overloaded(t *testing.T, nodes int) {
 	}
 	floods.Wait()
 	grew := peakBytes(t, leader) - before
-	t.Logf("%v; the leader grew by %d MiB", all, grew>>20)
+	t.Logf("replies by status: %v; the leader's memory grew by %d MiB", all, grew>>20)
 	if all[wire.Busy] < all[wire.OK] || all[wire.OK] == 0 {
-		t.Errorf("of the writes %v: this was no overload", all)
+		t.Errorf("replies by status = %v, want some OK and at least as many Busy", all)
 	}
 	if grew > 100<<20 {
-		t.Errorf("the leader grew by %d MiB", grew>>20)
+		t.Errorf("the leader's peak memory grew by %d MiB, want at most 100 MiB", grew>>20)
 	}
 	for _, n := range c.Nodes() {
 		n.Order(faultfs.Orders{})
 	}
 	cl := c.Client(t)
 	took := mustPut(t, cl, "after", "after")
-	t.Logf("a write after that took %v", took)
+	t.Logf("the first write after the overload took %v", took)
 	for range 50 {
 		if _, err := cl.Put(within(t), "after", []byte("after")); err != nil {
-			t.Errorf("when the load is gone: %v", err)
+			t.Errorf("Put after the overload failed: %v", err)
 		}
 	}
 	for _, key := range acked {
 		if got, err := cl.Get(within(t), key); err != nil || len(got) != size {
-			t.Fatalf("%s, which was acknowledged: %d bytes, %v", key, len(got), err)
+			t.Fatalf("Get(%s) returned %d bytes, %v; want the acknowledged value", key, len(got), err)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func ledBy(nodes int) func(*wire.ClusterStatus) error {
 			}
 		}
 		if len(leads) != nodes || sum != len(s.Partitions) {
-			return fmt.Errorf("the nodes lead %v partitions; want %d nodes", leads, nodes)
+			return fmt.Errorf("partitions led per node = %v, want all leaders on %d nodes", leads, nodes)
 		}
 		return nil
 	}
@@ -91,7 +91,7 @@ func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 	}
 	awaitStatus(t, c, ledBy(2))
 	if coordinator() == drained {
-		t.Errorf("%s is drained and still the coordinator", drained)
+		t.Errorf("%s is still the coordinator after being drained", drained)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
 	c := clustertest.Start(t, clustertest.Options{Nodes: 4})
 	k := redisCounter(t, startRouter(t, c).Addr(), 0, apart, false)
 	if c.PartitionOf(k.name+":a") == c.PartitionOf(k.name+":b") {
-		t.Fatal("the keys are in one partition")
+		t.Fatal("both keys are in the same partition, but the test needs different ones")
 	}
 	stop := countUp(t, []*counter{k})
 	defer stop()
@@ -112,7 +112,8 @@ func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
 		if !got.LeadersTogether || got.Recent.Across == 0 || got.Recent.Locks == 0 || len(got.CrossPartition) != 1 ||
 			!strings.HasPrefix(got.CrossPartition[0].Request, "script ") ||
 			!slices.Equal(got.CrossPartition[0].Tagged, []string{"{*}:*"}) {
-			return fmt.Errorf("the status has %+v", got)
+			return fmt.Errorf("transaction status = %+v, want leaders together and the script reported as "+
+				"cross-partition", got)
 		}
 		return nil
 	})

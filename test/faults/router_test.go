@@ -39,12 +39,12 @@ func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if err := r.Close(ctx); err != nil {
-			t.Errorf("router: %v", err)
+			t.Errorf("closing the router: %v", err)
 		}
 	})
 	err = clustertest.Poll(within(t), func() error {
 		if s := r.State(); !s.Ready {
-			return fmt.Errorf("router: %s", s.What)
+			return fmt.Errorf("the router is not ready: %s", s.What)
 		}
 		return nil
 	})
@@ -110,7 +110,7 @@ func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing
 	until := time.Now().Add(*lasting)
 	for round := 0; round < 3 || time.Now().Before(until); round++ {
 		n := c.Nodes()[round%3]
-		c.Event("%s is killed", n)
+		c.Event("killing %s", n)
 		n.Kill()
 		if err := n.Start(within(t)); err != nil {
 			t.Fatal(err)
@@ -123,7 +123,7 @@ func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing
 	db := c.Client(t)
 	for _, k := range counters {
 		if got, err := db.Increment(within(t), k.name, 0); err != nil || got != k.n || k.n == 0 {
-			t.Errorf("%s was counted up %d times and is %d (%v)", k.name, k.n, got, err)
+			t.Errorf("counter %s was incremented %d times but has the value %d (error: %v)", k.name, k.n, got, err)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func transactionCounter(t *testing.T, addr string, i int) *counter {
 			}
 			n, _ := strconv.ParseInt(string(value), 10, 64)
 			if n != want-1 {
-				return fmt.Errorf("counted to %d, want %d", n, want-1)
+				return fmt.Errorf("counter = %d, want %d", n, want-1)
 			}
 			tx.Put(name, strconv.AppendInt(nil, want, 10))
 			length = tx.List("{" + name + "}list").PushRight("x")
@@ -174,7 +174,7 @@ func nativeCounter(t *testing.T, addr string, i int) *counter {
 	return &counter{name: name, next: func(want int64) error {
 		got, err := db.Increment(t.Context(), name, 1)
 		if err == nil && got != want {
-			err = fmt.Errorf("counted to %d, want %d", got, want)
+			err = fmt.Errorf("Increment() = %d, want %d", got, want)
 		}
 		return err
 	}}

@@ -59,7 +59,8 @@ func randomScript(r *rand.Rand, tag int) string {
 	return "redis.pcall(" + strings.Join(lines, ") redis.pcall(") + ") return 1"
 }
 
-var scripts = flag.Int64("scripts", 0, "how many random scripts the test of replicas executes at least")
+var scripts = flag.Int64("scripts", 0, "minimum number of random scripts to run in "+
+	"TestReplicas_AreEqualAfterRandomScripts")
 
 // Scripts run only on the leader, and the other replicas apply their effects. All replicas must end
 // up with the same data, whichever nodes are killed along the way.
@@ -88,7 +89,7 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 				case reply == ":1\r\n":
 					executed.Add(1)
 				case !strings.HasPrefix(reply, "-"):
-					t.Errorf("a script returns %q", reply)
+					t.Errorf("EVAL returned %q, want 1 or an error", reply)
 					return
 				}
 			}
@@ -108,7 +109,7 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := c.Nodes()[round%3]
-		c.Event("%s is killed", n)
+		c.Event("killing %s", n)
 		n.Kill()
 		kills++
 		if err := n.Start(within(t)); err != nil {
@@ -134,7 +135,7 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 		return nil
 	})
 	if err != nil || executed.Load() == 0 {
-		t.Errorf("after %d scripts: %v", executed.Load(), err)
+		t.Errorf("after %d scripts: %v; want at least one script and identical replicas", executed.Load(), err)
 	}
 }
 
@@ -153,7 +154,7 @@ func contentHash(t *testing.T, addr string) string {
 			for _, command := range []string{"DUMP", "PEXPIRETIME"} {
 				reply := conn.Do(command, key)
 				if resptest.Lost(reply) {
-					t.Errorf("%s %s: %s", command, key, reply)
+					t.Errorf("%s %s got no reply: %s", command, key, reply)
 				}
 				if strings.HasPrefix(reply, "-") {
 					return reply

@@ -24,11 +24,11 @@ func TestShuffle_ClusterWhoseFramesAreDoubledAndReorderedKeepsItsPromises(t *tes
 		count:    4, calm: 200 * time.Millisecond,
 	}.run(t)
 	frames := c.ShuffleFrames(false)
-	t.Logf("%d frames were doubled or late", frames)
+	t.Logf("%d frames were duplicated or delayed", frames)
 	if frames < 20 {
-		t.Errorf("only %d frames were doubled or late: nothing is proved", frames)
+		t.Errorf("only %d frames were duplicated or delayed, want at least 20 for a meaningful test", frames)
 	}
 	if r.Failed > 0 {
-		t.Errorf("%d operations failed", r.Failed)
+		t.Errorf("%d operations failed, want 0", r.Failed)
 	}
 }

@@ -25,7 +25,7 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	whole := readFiles(t, n.DataDir)
 	name := whole.newest()[0]
 	whole.but(name, damaged(whole[name])).write(t, n.DataDir)
-	c.Event("%s of %s is damaged", name, n)
+	c.Event("corrupted %s on %s", name, n)
 	mustPut(t, cl, "k", "beside a damaged snapshot")
 	if err := n.Start(within(t)); err != nil {
 		t.Fatal(err)
@@ -39,7 +39,7 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	name = logs[len(logs)-1]
 	end := len(strings.TrimRight(whole[name], "\x00"))
 	whole.but(name, flipped(whole[name], 4096+(end-4096)/2, 3)).write(t, n.DataDir)
-	c.Event("%s of %s is damaged", name, n)
+	c.Event("corrupted %s on %s", name, n)
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 		}
 		r, err := n.Get(within(t), "k", wire.Local)
 		if err == nil && (r.Status != wire.OK || string(r.Body) != "beside a damaged log") {
-			err = fmt.Errorf("it shows %s %q", r.Status, r.Body)
+			err = fmt.Errorf("local read = %s %q, want the latest write", r.Status, r.Body)
 		}
 		return err
 	})
@@ -61,7 +61,7 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	case ended:
 		if code, err := n.ExpectExit(within(t)); err != nil || code != 1 ||
 			!strings.Contains(n.Log(1), filepath.Join(n.DataDir, name)) {
-			t.Errorf("it ended with %d: %s", code, n.Log(1))
+			t.Errorf("exit code %d, want 1 and an error that names the corrupt segment; log: %s", code, n.Log(1))
 		}
 	default:
 		holds(t, n, all)

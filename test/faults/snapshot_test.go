@@ -59,17 +59,17 @@ func TestSnapshot_BuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
 	}
 	bad.write(t, n.DataDir)
 	if ok, said := checked(t, n.DataDir); ok || !strings.Contains(said, filepath.Join(n.DataDir, whole.newest()[0])) {
-		t.Errorf("check: %v %s", ok, said)
+		t.Errorf("vega-server check: ok = %v, want a failure that names the snapshot; output: %s", ok, said)
 	}
 	if wrong := bad.differences(readFiles(t, n.DataDir)); wrong != "" {
-		t.Errorf("check has changed %s", wrong)
+		t.Errorf("vega-server check modified these files: %s", wrong)
 	}
 	if err := n.Start(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	shows(t, n, all)
 	if aside := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(aside) == 0 {
-		t.Error("no damaged snapshot was set aside")
+		t.Error("no corrupt snapshot was renamed to *.bad")
 	}
 }
 
@@ -79,7 +79,7 @@ func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) 
 	n := c.Node(1)
 	for rounds := 0; ; rounds++ {
 		if rounds == 20 {
-			t.Fatal("the log was never shortened: nothing is proved")
+			t.Fatal("the log was never truncated, so the test cannot make the node depend on its snapshots")
 		}
 		snapshotRounds(t, c, 1, 8000)
 		if _, err := os.Stat(filepath.Join(n.DataDir, firstSegment)); errors.Is(err, os.ErrNotExist) {
@@ -93,17 +93,17 @@ func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) 
 	}
 	bad.write(t, n.DataDir)
 	if ok, said := checked(t, n.DataDir); ok {
-		t.Errorf("check finds nothing: %s", said)
+		t.Errorf("vega-server check did not detect the corruption: %s", said)
 	}
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
 	}
 	if code, err := n.ExpectExit(within(t)); err != nil || code != 1 {
-		t.Fatalf("exit code %d, %v", code, err)
+		t.Fatalf("ExpectExit() = %d, %v; want exit code 1", code, err)
 	}
 	// The first startup renamed the corrupt snapshots. Later attempts must not change any files.
 	refused(t, n, "group ", "vega-server check")
 	if kept := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(kept) == 0 {
-		t.Error("the damaged snapshots are gone: they are evidence and are to be kept")
+		t.Error("the corrupt snapshots were deleted, want them kept as *.bad for diagnosis")
 	}
 }

@@ -77,7 +77,7 @@ func (s *sites) follow(kills context.Context, rng *rand.Rand) {
 		const unreachable = 6
 		if !killed && cmd.ProcessState.ExitCode() != unreachable {
 			if text, _ := os.ReadFile(log.Name()); err != nil {
-				s.t.Errorf("the follower has ended: %v\n%s", err, text)
+				s.t.Errorf("the follower failed: %v\n%s", err, text)
 			}
 			s.t.Logf("the follower was started %d times", started)
 			return
@@ -135,7 +135,7 @@ func (s *sites) look(ctx context.Context) (m moment, err error) {
 	text := strings.Join(m.state[standby.Key], ",")
 	delete(m.state, standby.Key)
 	if json.Unmarshal([]byte(text), &claim) != nil || claim.Complete == 0 {
-		return m, fmt.Errorf("the state of the standby is %q", text)
+		return m, fmt.Errorf("the standby does not report a complete copy; its state is %q", text)
 	}
 	m.since = time.UnixMilli(claim.Complete).Add(-traffic.ClockError)
 	return m, nil
@@ -148,7 +148,7 @@ func (s *sites) awaitFollower() {
 	err := clustertest.Poll(within(s.t), func() error {
 		m, err := s.look(within(s.t))
 		if err == nil && m.since.Before(now) {
-			err = fmt.Errorf("the standby is at %v", m.since)
+			err = fmt.Errorf("the standby is only complete up to %v", m.since)
 		}
 		return err
 	})
@@ -192,7 +192,7 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 	})
 	for round := uint64(0); count.Load() < 100; round++ {
 		if t.Failed() || round == 30 {
-			t.Fatalf("only %d moments", count.Load())
+			t.Fatalf("observed the standby only %d times, want 100", count.Load())
 		}
 		var both sync.WaitGroup
 		// Spare the standby in most rounds, or it would rarely be available to observe.
@@ -201,7 +201,7 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 		}
 		both.Go(func() { killAndSplit(t, s.first, seed+1000*round) })
 		both.Wait()
-		t.Logf("%d moments so far", count.Load())
+		t.Logf("%d observations so far", count.Load())
 	}
 	calm()
 	looker.Wait()
@@ -225,7 +225,7 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 			different++
 		}
 	}
-	t.Logf("%d moments with %d different states", len(moments)+1, different)
+	t.Logf("%d observations showed %d different states", len(moments)+1, different)
 }
 
 func TestStandby_ShowsPrefixesUnderKillsAndSplitsUntilASwitch(t *testing.T) {
@@ -254,9 +254,10 @@ func TestStandby_ShowsPrefixesUnderKillsUntilItsSourceIsLost(t *testing.T) {
 		text, err := s.client(within(t), "promote", "--json").Output()
 		var result struct{ Complete time.Time }
 		if err := cmp.Or(err, json.Unmarshal(text, &result)); err != nil || result.Complete.IsZero() {
-			t.Fatalf("promote --json printed %s with the error %v, want the time up to which it is complete", text, err)
+			t.Fatalf("promote --json printed %s (error: %v), want the time up to which the "+
+				"standby is complete", text, err)
 		}
-		t.Logf("it has the writes up to %v before the loss", lost.Sub(result.Complete))
+		t.Logf("the standby has all writes up to %v before the source was lost", lost.Sub(result.Complete))
 		s.work.Halt()
 		return result.Complete.Add(-traffic.ClockError)
 	})

@@ -21,7 +21,7 @@ type served struct {
 }
 
 func (s served) String() string {
-	return fmt.Sprintf("%d of %d requests answered (%.2f %%), the longest gap of a partition %v",
+	return fmt.Sprintf("%d of %d requests succeeded (%.2f %%); the longest outage of a partition was %v",
 		s.answered, s.asked, 100*float64(s.answered)/float64(s.asked), s.gap.Round(time.Millisecond))
 }
 
@@ -103,20 +103,20 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 				}
 			}
 		}
-		c.Event("no connection between %v", cut)
+		c.Event("blocking the links %v", cut)
 		ctx, cancel := context.WithTimeout(t.Context(), during)
 		each(c.Network.Block)
 		got := serve(ctx, cl, keys)
 		cancel()
 		each(c.Network.Unblock)
-		t.Logf("no connection between %v for %v: %v", cut, during, got)
+		t.Logf("links %v blocked for %v: %v", cut, during, got)
 		if got.gap > 20*time.Second || got.answered == 0 {
-			t.Errorf("no connection between %v: service stood still: %v", cut, got)
+			t.Errorf("links %v blocked: the cluster was unavailable for too long: %v", cut, got)
 		}
 		if len(cut) > 1 && got.gap < 200*time.Millisecond {
 			// An isolated node remains the leader for a while but cannot commit, so there must be a
 			// visible outage.
-			t.Errorf("no connection between %v: nobody has noticed: nothing is cut", cut)
+			t.Errorf("links %v blocked: clients saw no outage, so the block had no effect", cut)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
 	}
 	err := clustertest.Poll(within(t), func() error {
 		if partitions() < goal {
-			return errors.New("no partition is split")
+			return errors.New("no partition has been split yet")
 		}
 		return nil
 	})

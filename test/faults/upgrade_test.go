@@ -40,7 +40,8 @@ func TestRollingUpgrade_UnderLoadRefusesNothing(t *testing.T) {
 		count:  1,
 	}.run(t)
 	if r.Failed > 0 || r.Unknown > 0 {
-		t.Errorf("%d operations failed and %d are of unknown outcome, though a majority was there at all times", r.Failed, r.Unknown)
+		t.Errorf("%d operations failed and %d have an unknown outcome, want 0 because a majority was "+
+			"always available", r.Failed, r.Unknown)
 	}
 }
 
@@ -155,7 +156,7 @@ func (u *upgrade) steps() []clustertest.Heal {
 
 func (u *upgrade) restart(n *clustertest.Node, program string) clustertest.Heal {
 	return func(ctx context.Context) error {
-		u.cluster.Event("%s starts as %s", n, program)
+		u.cluster.Event("restarting %s with %s", n, program)
 		return cmp.Or(n.Upgrade(ctx, program), u.cluster.WaitSettled(ctx))
 	}
 }
@@ -195,7 +196,7 @@ func (u *upgrade) expectRefusals(old *clustertest.Node, upgraded ...*clustertest
 		status, err := u.cluster.Status(ctx)
 		at := slices.IndexFunc(status.Nodes, func(n wire.NodeStatus) bool { return n.Addr == old.Addr })
 		if err != nil || at < 0 {
-			return fmt.Errorf("%s is not in the status: %w", old, err)
+			return fmt.Errorf("%s is missing from the cluster status: %w", old, err)
 		}
 		return u.expectReplies(ctx, addresses, func(w *newWrite, reply string) bool {
 			named := strings.HasSuffix(reply, ": upgrade node "+status.Nodes[at].Name)
@@ -218,7 +219,7 @@ func (u *upgrade) expectReplies(
 					continue
 				}
 				if reply := u.send(ctx, addr, &w); !ok(&w, reply) {
-					return fmt.Errorf("at %s, the %s has the reply %q", addr, w.name, reply)
+					return fmt.Errorf("%s: unexpected reply to the %s: %q", addr, w.name, reply)
 				}
 			}
 		}
@@ -237,9 +238,9 @@ func (u *upgrade) expectNoWayBack(n *clustertest.Node) clustertest.Heal {
 		starting, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 		if n.Upgrade(starting, *older) == nil {
-			return fmt.Errorf("%s is ready with the old build, after the version was raised", n)
+			return fmt.Errorf("%s became ready with the old build after the cluster version was raised", n)
 		}
-		u.t.Logf("the old build ends its log with:\n%s", n.Log(2))
+		u.t.Logf("last log lines of the old build:\n%s", n.Log(2))
 		return u.crash(n, u.newer)(ctx)
 	}
 }
@@ -310,14 +311,15 @@ func (u *upgrade) send(ctx context.Context, addr string, w *newWrite) (reply str
 		outcome = "ran as new"
 		want = w.after
 		if !u.complete.Load() {
-			u.t.Errorf("at %s, the %s has the reply %q before the last node is upgraded", addr, w.name, reply)
+			u.t.Errorf("%s: the %s returned %q before the last node was upgraded, want the old "+
+				"behavior or a rejection", addr, w.name, reply)
 		}
 	case reply == "OK":
 		outcome = "ran as before"
 	case strings.Contains(reply, "needs cluster version"):
 		outcome = "refused"
 	case unknownToOldBuild.MatchString(reply):
-		outcome = "refused by an old node"
+		outcome = "rejected by an old node"
 	default:
 		return reply // a node was down, so the outcome is unknown
 	}
@@ -346,16 +348,16 @@ func (u *upgrade) checkReplicas() {
 		err = clustertest.Poll(within(t), func() error { // a follower may lag
 			for key, e := range u.expected {
 				if got, err := conn.Do(e.read, key); err != nil || string(got.Bulk) != e.want {
-					return fmt.Errorf("%s %s is %q (%v), want %q", e.read, key, got.Bulk, err, e.want)
+					return fmt.Errorf("%s %s = %q, %v; want %q", e.read, key, got.Bulk, err, e.want)
 				}
 			}
 			return nil
 		})
 		if err != nil {
-			t.Errorf("the check of %s failed: %v", n, err)
+			t.Errorf("checking the keys on %s: %v", n, err)
 		}
 	}
 	if code, said := vegaClient(t, u.cluster, "cluster", "verify"); code != 0 {
-		t.Errorf("cluster verify has the exit code %d, want 0: %s", code, said)
+		t.Errorf("cluster verify exited with code %d, want 0: %s", code, said)
 	}
 }

@@ -98,7 +98,7 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 				case <-time.After(time.Millisecond):
 				}
 				if n, err := cl.Increment(ctx, key(i), 1); err != nil || n != last+1 {
-					t.Errorf("%s: %d after %d, %v", key(i), n, last, err)
+					t.Errorf("Increment(%s) = %d after %d, %v; want consecutive values", key(i), n, last, err)
 					return
 				}
 			}
@@ -120,9 +120,9 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	}
 	close(stop)
 	writers.Wait()
-	c.Event("the writers have ended")
+	c.Event("the writers have finished")
 	watchers.Wait()
-	c.Event("the watchers have ended")
+	c.Event("the watchers have finished")
 }
 
 // A counterTracker records the last value that a watcher has seen for each counter.
@@ -137,13 +137,13 @@ type counting struct {
 func (c *counting) follow(w *client.Watcher, more func() bool) (again bool) {
 	for change, err := range w.Changes(c.t.Context()) {
 		if err != nil {
-			c.t.Errorf("the changes end: %v", err)
+			c.t.Errorf("Changes() failed: %v", err)
 			return false
 		}
 		last := c.last[change.Key]
 		number, ends := strings.CutPrefix(string(change.Value), "end ")
 		if n, err := strconv.Atoi(number); err != nil || (ends && n != last) || (!ends && n != last+1) {
-			c.t.Errorf("%s: %q after %d", change.Key, change.Value, last)
+			c.t.Errorf("watcher saw %s = %q after %d, want no gaps or duplicates", change.Key, change.Value, last)
 			return false
 		}
 		if ends {

@@ -21,9 +21,9 @@ import (
 )
 
 var (
-	at     = flag.String("at", "", "node or cluster; empty: both")
-	only   = flag.String("only", "", "regular expression for the names of tests")
-	server = flag.String("server", "", "address of a running server; empty: the test starts its own")
+	at     = flag.String("at", "", `run only against "node" or "cluster" (default both)`)
+	only   = flag.String("only", "", "run only the tests whose names match this regular expression")
+	server = flag.String("server", "", "address of a running server to test; by default the test starts its own")
 )
 
 const (
@@ -89,9 +89,9 @@ func judge(t *testing.T, results []result, exceptions []exception) {
 		i := slices.IndexFunc(exceptions, func(e exception) bool { return e.name.MatchString(r.name) })
 		switch {
 		case r.failure != "" && i < 0:
-			t.Errorf("%s fails, and is not among the exceptions:\n%s", r.name, r.failure)
+			t.Errorf("%s failed and is not listed in exceptions.txt:\n%s", r.name, r.failure)
 		case r.failure == "" && i >= 0:
-			t.Errorf("%s passes, but line %d of the exceptions lists it", r.name, exceptions[i].line)
+			t.Errorf("%s passed, but line %d of exceptions.txt lists it as failing", r.name, exceptions[i].line)
 		}
 		if r.failure == "" {
 			passed++
@@ -102,13 +102,13 @@ func judge(t *testing.T, results []result, exceptions []exception) {
 	}
 	for i, e := range exceptions {
 		if !used[i] && *only == "" {
-			t.Errorf("line %d of the exceptions names no test", e.line)
+			t.Errorf("line %d of exceptions.txt matches no test", e.line)
 		}
 	}
 	if len(results) == 0 {
-		t.Error("no test has run")
+		t.Error("no tests were run")
 	}
-	t.Logf("%d of %d tests pass", passed, len(results))
+	t.Logf("%d of %d tests passed", passed, len(results))
 }
 
 // buildSuite compiles the library's tests, using the dependency versions in its own go.mod. It
@@ -175,10 +175,10 @@ func parseReport(t *testing.T, data []byte) (results []result) {
 		}
 	}
 	if err := json.Unmarshal(data, &suites); err != nil || len(suites) != 1 {
-		t.Fatalf("the report has %d suites: %v", len(suites), err)
+		t.Fatalf("the report contains %d suites (error: %v), want 1", len(suites), err)
 	}
 	for _, reason := range suites[0].SpecialSuiteFailureReasons {
-		t.Errorf("the suite has not run to its end: %s", reason)
+		t.Errorf("the suite did not run to completion: %s", reason)
 	}
 	for _, spec := range suites[0].SpecReports {
 		passed := spec.State == "passed"
@@ -215,7 +215,7 @@ func readExceptions(t *testing.T, place string) (list []exception) {
 		test, reason, _ := strings.Cut(line, " ~ ")
 		where, pattern, _ := strings.Cut(test, " ")
 		if reason == "" || !slices.Contains([]string{"both", "node", "cluster"}, where) {
-			t.Fatalf("line %d of the exceptions needs a place, a name and a reason", i+1)
+			t.Fatalf("line %d of exceptions.txt must contain a target, a name and a reason", i+1)
 		}
 		if where == "both" || where == place {
 			list = append(list, exception{line: i + 1, name: regexp.MustCompile("^(?:" + pattern + ")$")})

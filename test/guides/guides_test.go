@@ -203,7 +203,7 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 		outputs[i] = string(output)
 	}
 	if failure != nil {
-		t.Fatalf("the last command above has failed: %v", failure)
+		t.Fatalf("the last command logged above failed: %v", failure)
 	}
 	return outputs
 }

@@ -46,10 +46,10 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 		nodes := pods[0].exec("vega-client", "cluster", "nodes")
 		for _, p := range pods {
 			if got := p.exec("vega-client", "get", "key"); !strings.HasPrefix(got, "value") {
-				t.Fatalf("%s, %s has %q", when, p.name, got)
+				t.Fatalf(`%s: get key on %s = %q, want "value"`, when, p.name, got)
 			}
 			if !strings.Contains(nodes, p.name+".vega-nodes.") {
-				t.Fatalf("%s, %s is no member of the cluster:\n%s", when, p.name, nodes)
+				t.Fatalf("%s: %s is not a member of the cluster:\n%s", when, p.name, nodes)
 			}
 		}
 		t.Log(when)
@@ -60,7 +60,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	whole()
 	pods[0].exec("vega-server", "health")
 	pods[0].exec("vega-client", "set", "key", "value")
-	check("after the start")
+	check("after startup")
 
 	for i := len(pods) - 1; i >= 0; i-- { // a rolling update, from the last pod to the first
 		pods[i].stop()
@@ -74,7 +74,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 		p.stop()
 	}
 	startAll()
-	check("after all pods were gone and came back with other addresses")
+	check("after all pods were recreated with new addresses")
 
 	old := pods[1].nodeID()
 	pods[1].stop()
@@ -85,12 +85,12 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 		return !strings.Contains(pods[0].exec("vega-client", "--json", "cluster", "nodes"), old)
 	})
 	whole()
-	check("after a pod has lost its volume")
+	check("after a pod lost its volume")
 
 	backup := net.add("backup", m.backup.Spec.JobTemplate.Spec.Template.Spec)
 	backup.start()
 	if err := backup.program.Wait(); err != nil {
-		t.Fatalf("the backup has failed: %v", err)
+		t.Fatalf("the backup job failed: %v", err)
 	}
 	backups, err := os.ReadDir(backup.volume("backups"))
 	net.must(err)
@@ -100,7 +100,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 			return
 		}
 	}
-	t.Error("there is no backup")
+	t.Error("the backup job did not create a backup directory")
 }
 
 // waitReady polls the pod's readiness probe until it succeeds, as the kubelet would.
@@ -117,7 +117,7 @@ func (p *pod) waitReady() {
 	defer cancel()
 	err := clustertest.Poll(ctx, func() error {
 		if p.program.Ended() {
-			return clustertest.Stop(fmt.Errorf("it has ended"))
+			return clustertest.Stop(fmt.Errorf("the process has exited"))
 		}
 		reply, err := (&http.Client{Timeout: time.Second}).Get(fmt.Sprintf("http://%s:%d%s", p.address, port, probe.Path))
 		if err != nil {
@@ -143,7 +143,7 @@ func (p *pod) nodeID() string {
 			return id
 		}
 	}
-	p.net.t.Fatalf("%s has no node id", p.name)
+	p.net.t.Fatalf("the VEGA file of %s contains no node ID", p.name)
 	return ""
 }
 

@@ -40,7 +40,7 @@ func readManifests(t *testing.T) *manifests {
 		err = yaml.Unmarshal(text, &kustomization)
 	}
 	if err != nil || kustomization.Namespace != namespace {
-		t.Fatalf("kustomization.yaml: %v %+v", err, kustomization)
+		t.Fatalf("reading kustomization.yaml: error %v, contents %+v; want the namespace vegadb", err, kustomization)
 	}
 	m := &manifests{}
 	for _, name := range kustomization.Resources {
@@ -78,7 +78,7 @@ func (m *manifests) add(t *testing.T, file string, document []byte) {
 		jobs := map[string]any{"vega-backup": &m.backup, "vega-restore": &m.restore, "vega-undo": &m.undo}
 		into = jobs[head.Metadata.Name]
 	default:
-		t.Fatalf("%s: unexpected %+v", file, head)
+		t.Fatalf("%s contains an unexpected object: %+v", file, head)
 	}
 	if err := yaml.UnmarshalStrict(document, into); err != nil {
 		t.Errorf("%s has an invalid %s: %v", file, head.Kind, err)
@@ -95,28 +95,29 @@ func TestManifests_FitTogether(t *testing.T) {
 	}
 	for _, probe := range []*core.Probe{template.Spec.Containers[0].LivenessProbe, template.Spec.Containers[0].ReadinessProbe} {
 		if name := probe.HTTPGet.Port.StrVal; !ports[name] {
-			t.Errorf("a probe uses the port %q, which the container does not have", name)
+			t.Errorf("a probe uses port %q, which the container does not declare", name)
 		}
 	}
 	headless := false
 	for _, s := range m.services {
 		if s.Spec.Selector["app"] != template.Labels["app"] {
-			t.Errorf("the service %s selects %v", s.Name, s.Spec.Selector)
+			t.Errorf("service %s has the selector %v, which does not match the pods", s.Name, s.Spec.Selector)
 		}
 		headless = headless || (s.Name == m.set.Spec.ServiceName && s.Spec.ClusterIP == core.ClusterIPNone &&
 			s.Spec.PublishNotReadyAddresses)
 	}
 	if !headless {
-		t.Errorf("%s is no headless service with the names of pods that are not ready", m.set.Spec.ServiceName)
+		t.Errorf("%s must be a headless service that publishes the addresses of pods that are not ready",
+			m.set.Spec.ServiceName)
 	}
 	for _, selector := range []map[string]string{m.set.Spec.Selector.MatchLabels, m.budget.Spec.Selector.MatchLabels} {
 		if selector["app"] != template.Labels["app"] {
-			t.Errorf("%v does not select the pods", selector)
+			t.Errorf("selector %v does not match the pods", selector)
 		}
 	}
 	for _, arg := range template.Spec.Containers[0].Args {
 		if list, ok := strings.CutPrefix(arg, "--join="); ok && len(strings.Split(list, ",")) != int(*m.set.Spec.Replicas) {
-			t.Errorf("there are %d replicas, but: %s", *m.set.Spec.Replicas, arg)
+			t.Errorf("want one address for each of the %d replicas, got %s", *m.set.Spec.Replicas, arg)
 		}
 	}
 	for name, job := range map[string]batch.CronJob{"restore": m.restore, "undo": m.undo} {
@@ -126,12 +127,13 @@ func TestManifests_FitTogether(t *testing.T) {
 	}
 	backup := m.backup.Spec.JobTemplate.Spec.Template.Spec
 	if backup.Volumes[0].PersistentVolumeClaim.ClaimName != m.claim.Name {
-		t.Error("the backup's volume has no claim")
+		t.Error("the backup job's volume does not refer to the PersistentVolumeClaim")
 	}
 	for _, spec := range []core.PodSpec{template.Spec, backup} {
 		c := spec.Containers[0]
 		if !*spec.SecurityContext.RunAsNonRoot || !*c.SecurityContext.ReadOnlyRootFilesystem || c.Resources.Limits.Memory().IsZero() {
-			t.Errorf("%s may do more than it needs", c.Name)
+			t.Errorf("container %s must run as non-root, with a read-only root file system "+
+				"and a memory limit", c.Name)
 		}
 	}
 }

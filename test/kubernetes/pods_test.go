@@ -41,7 +41,7 @@ type pod struct {
 
 func newNetwork(t *testing.T) *network {
 	if os.Geteuid() != 0 {
-		t.Fatal("network namespaces need root")
+		t.Fatal("this test must run as root to create network namespaces")
 	}
 	n := &network{t: t, dir: t.TempDir(), bridge: fmt.Sprintf("vk%x", os.Getpid()), subnet: fmt.Sprintf("198.19.%d.", rand.IntN(256)), next: 10}
 	n.must(clustertest.IP("link add "+n.bridge+" type bridge", "address add "+n.subnet+"1/24 dev "+n.bridge, "link set "+n.bridge+" up"))
@@ -165,7 +165,7 @@ func (p *pod) exec(command ...string) string {
 	all := p.inside(command)
 	output, err := exec.CommandContext(p.net.t.Context(), all[0], all[1:]...).CombinedOutput()
 	if err != nil {
-		p.net.t.Fatalf("in the pod %s, %s failed: %v\n%s", p.name, strings.Join(command, " "), err, output)
+		p.net.t.Fatalf("pod %s: %s failed: %v\n%s", p.name, strings.Join(command, " "), err, output)
 	}
 	return string(output)
 }
@@ -176,7 +176,7 @@ func (p *pod) stop() {
 	p.net.t.Helper()
 	p.net.must(p.program.Signal(syscall.SIGTERM))
 	if err := p.program.Wait(); err != nil {
-		p.net.t.Fatalf("%s has not stopped cleanly: %v", p.name, err)
+		p.net.t.Fatalf("%s did not stop cleanly: %v", p.name, err)
 	}
 	p.address = ""
 	p.net.publish()

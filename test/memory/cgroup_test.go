@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-var parentCgroup = flag.String("cgroup", "", "create the cgroups below this `directory`; default: the test's own cgroup")
+var parentCgroup = flag.String("cgroup", "", "create the cgroups under this `directory` (default: the "+
+	"test's own cgroup)")
 
 // inCgroups returns a command prefix that runs each server in a new cgroup with the given memory
 // limit and no swap.

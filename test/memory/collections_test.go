@@ -45,7 +45,7 @@ func (r *row) hugeCollections(t *testing.T, h hugeType) {
 		}
 		for i, reply := range c.Pipeline(commands) {
 			if resptest.Lost(reply) || reply[0] == '-' {
-				t.Fatalf("%.40q returned %q", commands[i], reply)
+				t.Fatalf("%.40q returned %q, want success", commands[i], reply)
 			}
 			added[i%hugeKeys] = append(added[i%hugeKeys], first+i/hugeKeys)
 		}
@@ -109,10 +109,10 @@ func (r *row) awaitCompaction(t *testing.T) {
 		must(t, clustertest.Poll(within(t), func() error {
 			info := memoryInfo(c)
 			if len(info) == 0 {
-				t.Fatalf("%v does not reply", n)
+				t.Fatalf("%v did not reply to INFO memory", n)
 			}
 			if free := info["resident_free"]; free > r.bytes/16 {
-				return fmt.Errorf("the tables of %v have %d free bytes", n, free)
+				return fmt.Errorf("the tables on %v still hold %d bytes of free memory", n, free)
 			}
 			return nil
 		}))
@@ -150,7 +150,7 @@ func (r *row) removeAQuarter(t *testing.T, command string) {
 	}
 	must(t, clustertest.Poll(within(t), func() error {
 		if used := memoryInfo(c)["used_memory"]; used > before/8*7 {
-			return fmt.Errorf("the data still has %d of %d bytes", used, before)
+			return fmt.Errorf("used_memory is still %d bytes, down from %d", used, before)
 		}
 		return nil
 	}))

@@ -59,7 +59,7 @@ func (r *row) snapshot(t *testing.T) {
 	timeutil.Sleep(t.Context(), 50*time.Millisecond)
 	r.dial(t).Pipeline(expires)
 	if reply := c.Receive(); !resptest.Match(reply, "+OK") {
-		t.Errorf("SAVE returned %q", reply)
+		t.Errorf("SAVE returned %q, want OK", reply)
 	}
 }
 
@@ -150,7 +150,7 @@ func (r *row) largeScripts(t *testing.T) {
 	}
 	for _, c := range clients {
 		if reply := c.Receive(); resptest.Lost(reply) {
-			t.Errorf("the reply of a script is %s", reply)
+			t.Errorf("a script got %s, want a reply", reply)
 		}
 	}
 	r.dial(t).Want(resptest.AnyInt, "DEL script:4 script:16 script:64")
@@ -182,7 +182,7 @@ func (r *row) manyClients(t *testing.T) {
 		}
 		for _, c := range readers {
 			if reply := c.Receive(); !resptest.Match(reply, 0) {
-				t.Fatalf("a small read returned %q", reply)
+				t.Fatalf("EXISTS returned %q, want 0", reply)
 			}
 		}
 		timeutil.Sleep(t.Context(), 300*time.Millisecond) // the allowance for unread replies grows with time
@@ -250,7 +250,7 @@ func (r *row) splitOnce(t *testing.T) {
 			for _, w := range r.writers {
 				w.remove(c)
 			}
-			return fmt.Errorf("there is no new partition (error: %v)", err)
+			return fmt.Errorf("the split has not created a new partition yet (error: %v)", err)
 		}
 		return nil
 	}))

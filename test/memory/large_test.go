@@ -21,9 +21,9 @@ import (
 )
 
 var (
-	largeSize = flag.Int("container", 4608, "`MiB` of each cgroup in the large test")
+	largeSize = flag.Int("container", 4608, "size of each cgroup in the large test, in `MiB`")
 	largeFill = flag.Int("fill", 95, "`percentage` of the memory limit that the large test fills")
-	largeRate = flag.Int("rate", 2, "`MiB` per second that the large test writes during its steps")
+	largeRate = flag.Int("rate", 2, "write rate during the steps of the large test, in `MiB` per second")
 )
 
 // A largeRun is a nearly full cluster under a steady write load. All clients connect through a

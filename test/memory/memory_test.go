@@ -44,9 +44,9 @@ import (
 const mib = 1 << 20
 
 var (
-	sizes       = flag.String("sizes", "256,512", "sizes of the cgroups in `MiB`")
-	settings    = flag.String("settings", "", "further `flags` of the servers")
-	stepTimeout = flag.Duration("step-timeout", 5*time.Minute, "time limit of each step")
+	sizes       = flag.String("sizes", "256,512", "comma-separated cgroup sizes in `MiB`")
+	settings    = flag.String("settings", "", "additional `flags` to pass to the servers")
+	stepTimeout = flag.Duration("step-timeout", 5*time.Minute, "timeout for each step")
 )
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
@@ -112,7 +112,7 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 		movesABacklogOrWritesNothing(t)
 	})
 	if rows == 0 {
-		t.Error("the pattern selects no row")
+		t.Error("the -run pattern does not match any row")
 	}
 }
 
@@ -153,7 +153,7 @@ func (r *row) run(t *testing.T, events ...event) {
 	}
 	must(t, r.startWriters(within(t), t, bytes, false)())
 	if info := memoryInfo(r.dial(t)); info["used_memory"] < info["maxmemory"]/10*9 {
-		t.Fatalf("the node is full too early: %v", info)
+		t.Fatalf("writes stopped before the data reached nine tenths of maxmemory: %v", info)
 	}
 	for _, e := range events {
 		if t.Failed() || (e.needsCluster && len(r.Nodes()) == 1) {
@@ -177,7 +177,7 @@ func (r *row) run(t *testing.T, events ...event) {
 		}
 	}
 	if resident := info["used_memory_rss"]; sum < resident/10*9 || sum > resident/10*11 {
-		t.Errorf("the parts add up to %d bytes, want the resident size: %v", sum, info)
+		t.Errorf("the resident_* fields add up to %d bytes, want approximately used_memory_rss: %v", sum, info)
 	}
 }
 
@@ -204,7 +204,7 @@ func (r *row) startWriters(ctx context.Context, t *testing.T, bytes int, replace
 			w.lastError = ""
 			errs[i] = w.run(ctx, c, bytes/len(r.writers), replace)
 			if w.lastError != "" {
-				t.Log("a writer got", w.lastError)
+				t.Log("last error seen by a writer:", w.lastError)
 			}
 		})
 	}

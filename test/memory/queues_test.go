@@ -67,11 +67,11 @@ func (q *queue) drain(t *testing.T, c *resptest.Client) {
 	}
 	c.Want(0, "LLEN", q.key)
 	if lost := q.pushed - len(q.delivered); lost > q.forfeited {
-		t.Errorf("%d of %d jobs have reached no client, want at most %d", lost, q.pushed, q.forfeited)
+		t.Errorf("%d of %d jobs were never delivered, want at most %d", lost, q.pushed, q.forfeited)
 	}
 	for job, times := range q.delivered {
 		if times > 1 {
-			t.Errorf("job %d was delivered %d times", job, times)
+			t.Errorf("job %d was delivered %d times, want once", job, times)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func (r *row) crashAfterCatchUp(t *testing.T) {
 		c := resptest.Dial(t, n.Addr)
 		must(t, clustertest.Poll(within(t), func() error {
 			if used := memoryInfo(c)["resident_data"]; used > r.bytes/16 {
-				return fmt.Errorf("%v still has %d bytes", n, used)
+				return fmt.Errorf("%v still holds %d bytes of data", n, used)
 			}
 			return nil
 		}))

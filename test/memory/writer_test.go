@@ -110,7 +110,7 @@ func (w *writer) add(c *resptest.Client) (full bool, err error) {
 	for i, reply := range c.Pipeline(commands) {
 		switch {
 		case resptest.Lost(reply):
-			return false, fmt.Errorf("a writer's connection is %s", reply)
+			return false, fmt.Errorf("the writer lost its connection: %s", reply)
 		case strings.HasPrefix(reply, "-OOM") && !w.evicts():
 			full = true
 		case reply[0] == '-':

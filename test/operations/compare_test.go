@@ -62,11 +62,11 @@ func matches(got, page []string) bool {
 func TestMasks_KeepWhatMatters(t *testing.T) {
 	same := masked("OK 64 partitions with 300,000 entries (34.7 MiB) backed up to /b in 1.1s")
 	if got := masked("OK 64 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms\n"); !matches(got, same) {
-		t.Errorf("%q differs from %q", got, same)
+		t.Errorf("masked output = %q, want it to match %q", got, same)
 	}
 	for _, other := range []string{"OK 63 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms", "OK 64 partitions backed up"} {
 		if matches(masked(other), same) {
-			t.Errorf("%q is taken for the same", other)
+			t.Errorf("%q matches after masking, want a mismatch", other)
 		}
 	}
 }

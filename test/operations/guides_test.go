@@ -71,6 +71,6 @@ func TestOrder_ListsExactlyTheSectionsWithCommands(t *testing.T) {
 		}
 	}
 	if got := slices.Compact(headings); !slices.Equal(got, order) {
-		t.Errorf("the guides have commands in\n%q, but order lists\n%q", got, order)
+		t.Errorf("the sections with commands are\n%q, but order lists\n%q", got, order)
 	}
 }

@@ -103,7 +103,7 @@ func (w *world) translate(machine, text string) string {
 	root := w.root(machine)
 	text = machinePath.ReplaceAllString(w.nets.Replace(text), "${1}"+root+"${2}")
 	if missed.MatchString(regexp.MustCompile(regexp.QuoteMeta(w.dir)+`\S*`).ReplaceAllString(text, "")) {
-		w.t.Errorf("a path of the machine that runs this test would be used, so nothing is run:\n%s", text)
+		w.t.Errorf("not running this text, because it would use a real path on the host:\n%s", text)
 		return ""
 	}
 	return text

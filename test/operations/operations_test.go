@@ -167,7 +167,7 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 	finish()
 	for heading := range steps {
 		if !done[heading] {
-			t.Errorf("there is a step for %q, but the page has no commands there", heading)
+			t.Errorf("steps has an entry for %q, but no section with that heading contains commands", heading)
 		}
 	}
 }
@@ -187,7 +187,8 @@ func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 			return clustertest.Stop(fmt.Errorf("%v\n%s", err, output))
 		}
 		if got := masked(output); c.Compared && !matches(got, want) {
-			err := fmt.Errorf("the output is:\n%s\ncompared as:\n%s\nthe page has:\n%s", output, strings.Join(got, "\n"), strings.Join(want, "\n"))
+			err := fmt.Errorf("output:\n%s\nafter masking:\n%s\nwant, according to the page:\n%s",
+				output, strings.Join(got, "\n"), strings.Join(want, "\n"))
 			if strings.HasSuffix(c.Text, "cluster status") {
 				return err
 			}
@@ -222,7 +223,7 @@ func (p *player) run(machine, text string) (string, error) {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	output, err := onTerminal(cmd)
 	if ctx.Err() != nil {
-		err = fmt.Errorf("it has not ended within %s: %w", waitLimit, err)
+		err = fmt.Errorf("the command did not finish within %s: %w", waitLimit, err)
 	}
 	return p.w.untranslate(output), err
 }

@@ -43,17 +43,17 @@ func (p *player) scrape() {
 	err = clustertest.Poll(ctx, func() error {
 		output, err := exec.Command("promtool", "query", "instant", "http://"+addr, query).CombinedOutput()
 		if !strings.Contains(string(output), "=> 3 @") {
-			return fmt.Errorf("%s is %s (%v)", query, output, err)
+			return fmt.Errorf("query %s returned %s (error: %v), want 3", query, output, err)
 		}
 		return nil
 	})
 	if err != nil {
 		last, _ := exec.Command("tail", log.Name()).Output()
-		p.t.Errorf("Prometheus does not scrape three nodes: %v\n%s", err, last)
+		p.t.Errorf("Prometheus did not scrape all three nodes: %v\n%s", err, last)
 	}
 
 	output, err := p.run(operator, "VEGA_PASSWORD_FILE=prometheus.password vega-client --user prometheus get key-1")
 	if err == nil || !strings.Contains(output, "NOPERM") {
-		p.t.Errorf("the user prometheus was not refused a key: %v\n%s", err, output)
+		p.t.Errorf("GET as user prometheus returned %v, want NOPERM; output:\n%s", err, output)
 	}
 }

@@ -84,7 +84,7 @@ func ssh(args []string) error {
 func scp(args []string) error {
 	host, path, ok := strings.Cut(args[len(args)-1], ":")
 	if !ok {
-		return errors.New("this stand-in copies to other machines only")
+		return errors.New("the fake scp can only copy to another machine")
 	}
 	to := moved(path, machineOf(host))
 	if !filepath.IsAbs(to) {
@@ -183,7 +183,7 @@ func foreground(args []string) error {
 	for {
 		select {
 		case err := <-ended:
-			return fmt.Errorf("it has ended before it was ready: %v\n%s", err, &output)
+			return fmt.Errorf("the server exited before it was ready: %v\n%s", err, &output)
 		case <-time.After(20 * time.Millisecond):
 		}
 		if reply, err := http.Get("http://" + admin + "/readyz"); err == nil {

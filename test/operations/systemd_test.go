@@ -100,7 +100,7 @@ func (w *world) systemctl(machine string, args []string) error {
 		return os.RemoveAll(filepath.Join(w.root(machine), "var/lib/vegadb"))
 	}
 	if len(args) != 2 {
-		return fmt.Errorf("this stand-in does not know systemctl %s", strings.Join(args, " "))
+		return fmt.Errorf("the fake systemctl does not support %s", strings.Join(args, " "))
 	}
 	name := args[1]
 	// Timers never fire in this test, so only check that the service can be loaded.
@@ -117,7 +117,7 @@ func (w *world) systemctl(machine string, args []string) error {
 	case "restart":
 		return errors.Join(w.stop(machine, name), w.start(machine, name))
 	}
-	return fmt.Errorf("this stand-in does not know systemctl %s", args[0])
+	return fmt.Errorf("the fake systemctl does not support %s", args[0])
 }
 
 func (w *world) start(machine, name string) error {
@@ -157,7 +157,7 @@ func (w *world) start(machine, name string) error {
 	if u.notify {
 		notifications.SetReadDeadline(time.Now().Add(time.Minute))
 		if _, _, err := notifications.ReadFrom(make([]byte, 256)); err != nil {
-			return fmt.Errorf("%s has not reported that it is ready: %w: see %s", name, err, log.Name())
+			return fmt.Errorf("%s did not report that it is ready: %w: see %s", name, err, log.Name())
 		}
 	}
 	return nil
@@ -175,7 +175,7 @@ func (w *world) stop(machine, name string) error {
 		return err
 	}
 	if err := p.Wait(); err != nil {
-		return fmt.Errorf("%s on %s has not stopped cleanly: %w", name, machine, err)
+		return fmt.Errorf("%s on %s did not stop cleanly: %w", name, machine, err)
 	}
 	return nil
 }

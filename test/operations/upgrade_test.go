@@ -23,7 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-var older = flag.String("older", "", "a checkout of the previous release, with its three programs built in it")
+var older = flag.String("older", "", "path to a checkout of the previous release, with its three binaries built")
 
 // The test follows the upgrade guide under load, including a rollback after two nodes. Afterward,
 // the cluster, a restore of its archive, and its standby must each contain every acknowledged order
@@ -129,7 +129,7 @@ func (p *player) upgradeTwoNodesAndRollBack(load *orderLoad) {
 	commands := p.upgradeCommandsFor("db1 db2")
 	p.sh(operator, commands)
 	p.sh(operator, "vega-client --addr 10.0.0.1:8342 save")
-	p.expectProgress("with two new nodes", load)
+	p.expectProgress("with two nodes upgraded", load)
 
 	p.sh(operator, strings.NewReplacer(
 		"/usr/local/bin/vega-server", "old-release/vega-server",
@@ -149,13 +149,13 @@ func (p *player) expectProgress(when string, load *orderLoad) {
 	want := load.count() + 100
 	p.w.must(clustertest.Poll(ctx, func() error {
 		if got := load.count(); got < want {
-			return fmt.Errorf("%s, %d orders are acknowledged, want %d", when, got, want)
+			return fmt.Errorf("%s: %d orders acknowledged, want %d", when, got, want)
 		}
 		return nil
 	}))
 	for _, address := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
 		if got := p.countIndexed(address); got < int64(want) {
-			p.t.Errorf("%s, a search at %s finds %d orders, want at least %d", when, address, got, want)
+			p.t.Errorf("%s: a search on %s found %d orders, want at least %d", when, address, got, want)
 		}
 	}
 	p.logStatus(when)
@@ -268,7 +268,8 @@ func (l *orderLoad) stop() []int {
 	l.done.Wait()
 	l.t.Logf("%d of %d transactions were acknowledged", len(l.acknowledged), l.sent)
 	if len(l.acknowledged) < l.sent/2 || l.sent < 100 {
-		l.t.Error("want at least 100 transactions, and half of them acknowledged")
+		l.t.Errorf("%d of %d transactions were acknowledged, want at least 100 sent and half of them acknowledged",
+			len(l.acknowledged), l.sent)
 	}
 	return l.acknowledged
 }
@@ -287,7 +288,7 @@ func (p *player) expectOrders(name, address string, acknowledged []int) {
 		listed["shop:order:"+number] = true
 	}
 	if len(listed) != len(list) || len(keys) != len(list) {
-		p.t.Errorf("%s has %d orders and a list of %d numbers, of which %d differ; want three equal counts",
+		p.t.Errorf("%s has %d orders and a list of %d numbers, of which %d are distinct; want all three counts equal",
 			name, len(keys), len(list), len(listed))
 	}
 	for _, key := range keys {
@@ -297,7 +298,7 @@ func (p *player) expectOrders(name, address string, acknowledged []int) {
 	}
 	for _, number := range acknowledged {
 		if !listed[fmt.Sprint("shop:order:", number)] {
-			p.t.Fatalf("%s lacks the acknowledged order %d", name, number)
+			p.t.Fatalf("%s is missing the acknowledged order %d", name, number)
 		}
 	}
 	if first, err := c.Keys(ctx, "key-*").Result(); len(first) != 20000 {
@@ -312,7 +313,7 @@ func (p *player) expectIndex(name, address string) {
 	want, err := c.LLen(ctx, "shop:orders").Result()
 	p.w.must(err)
 	if got := p.countIndexed(address); got != want {
-		p.t.Errorf("a search at %s finds %d orders, want %d", name, got, want)
+		p.t.Errorf("a search on %s found %d orders, want %d", name, got, want)
 	}
 }
 

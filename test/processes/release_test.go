@@ -26,7 +26,7 @@ func TestRelease_ReleasedServerCannotBeMadeToFail(t *testing.T) {
 			t.Fatal(err)
 		}
 		if has := bytes.Contains(program, []byte(faultfs.Variable)); has != server.fails {
-			t.Errorf("%s knows %s: %v, want %v", server.path, faultfs.Variable, has, server.fails)
+			t.Errorf("%s contains %s = %v, want %v", server.path, faultfs.Variable, has, server.fails)
 		}
 	}
 }

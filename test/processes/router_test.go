@@ -46,7 +46,7 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-deadline:
-			t.Fatalf("not ready: %s", stderr.String())
+			t.Fatalf("the router did not become ready: %s", stderr.String())
 		}
 	}
 	c := resptest.Dial(t, data)
@@ -59,18 +59,18 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	if rest, err := io.ReadAll(c); err != nil || len(rest) > 0 {
-		t.Errorf("%q, %v; want the end", rest, err)
+		t.Errorf("read after SIGTERM = %q, %v; want EOF", rest, err)
 	}
 	select {
 	case err := <-ended:
 		if err != nil {
-			t.Errorf("it ended with %v: %s", err, stderr.String())
+			t.Errorf("the router exited with %v, want exit code 0: %s", err, stderr.String())
 		}
 	case <-time.After(waitLimit):
-		t.Fatal("it does not end")
+		t.Fatal("the router did not exit after SIGTERM")
 	}
 	if !strings.Contains(stderr.String(), "stopped") {
-		t.Errorf("log: %s", stderr.String())
+		t.Errorf("the log does not mention that the router stopped: %s", stderr.String())
 	}
 }
 
@@ -87,7 +87,7 @@ func addresses(t *testing.T, stdout io.Reader) (data, admin string) {
 		}
 	}
 	if data == "" || admin == "" {
-		t.Fatal("the banner names no addresses")
+		t.Fatal("the banner does not contain the data and admin addresses")
 	}
 	return data, admin
 }

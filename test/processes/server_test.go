@@ -70,7 +70,8 @@ func start(t *testing.T, path string, args ...string) *process {
 			return p
 		}
 	}
-	t.Fatalf("it ended before it was ready: %v\n%s\n%s", p.cmd.Wait(), strings.Join(p.lines, "\n"), p.stderr.String())
+	t.Fatalf("the server exited before it was ready: %v\n%s\n%s",
+		p.cmd.Wait(), strings.Join(p.lines, "\n"), p.stderr.String())
 	return nil
 }
 
@@ -84,7 +85,7 @@ func (p *process) stop(t *testing.T, sig os.Signal) error {
 	case err := <-p.ended:
 		return err
 	case <-time.After(time.Minute):
-		t.Fatal("it does not end")
+		t.Fatalf("the server did not exit within a minute of signal %v", sig)
 		return nil
 	}
 }
@@ -116,19 +117,19 @@ func fails(t *testing.T, path string, env []string, want []string, args ...strin
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != 1 {
-		t.Errorf("%v: %v, want exit code 1", args, err)
+		t.Errorf("%v: Run() = %v, want exit code 1", args, err)
 	}
 	text := stderr.String()
 	if !strings.HasPrefix(text, "vega-server: ") || strings.Count(text, "\n") != 1 {
-		t.Errorf("%v: standard error is not one line from vega-server: %q", args, text)
+		t.Errorf(`%v: standard error = %q, want one line that starts with "vega-server: "`, args, text)
 	}
 	for _, w := range want {
 		if !strings.Contains(text, w) {
-			t.Errorf("%v: %q is missing in %q", args, w, text)
+			t.Errorf("%v: want %q in the error message %q", args, w, text)
 		}
 	}
 	if stdout.Len() > 0 {
-		t.Errorf("%v: standard output: %q", args, stdout.String())
+		t.Errorf("%v: standard output = %q, want none", args, stdout.String())
 	}
 }
 
@@ -156,19 +157,19 @@ func tree(t *testing.T, dir string) string {
 func TestServer_RunsAsAProcess(t *testing.T) {
 	t.Parallel()
 	path := clustertest.Server(t)
-	t.Run("stops with exit code 0 and keeps what it was given", func(t *testing.T) { testStopAndRestart(t, path) })
-	t.Run("refuses to start without touching anything", func(t *testing.T) { testRefusals(t, path) })
-	t.Run("refuses what another server uses", func(t *testing.T) { testSecondServer(t, path) })
+	t.Run("exits with code 0 and keeps its data", func(t *testing.T) { testStopAndRestart(t, path) })
+	t.Run("rejects bad settings without modifying files", func(t *testing.T) { testRefusals(t, path) })
+	t.Run("rejects a directory or port that is in use", func(t *testing.T) { testSecondServer(t, path) })
 	t.Run("rereads users on SIGHUP", func(t *testing.T) { testReload(t, path) })
 	t.Run("checks and repairs", func(t *testing.T) { testCheck(t, path) })
-	t.Run("stops when a client says SHUTDOWN", func(t *testing.T) { testShutdown(t, path) })
+	t.Run("exits on SHUTDOWN", func(t *testing.T) { testShutdown(t, path) })
 }
 
 func testStopAndRestart(t *testing.T, path string) {
 	dir := filepath.Join(t.TempDir(), "data")
 	p := start(t, path, "--data-dir", dir)
 	if got := ask(t, p.addr, "SET", "greeting", "hello"); got != "+OK" {
-		t.Fatal(got)
+		t.Fatalf("SET = %q, want +OK", got)
 	}
 	resp, err := http.Get("http://" + p.admin + "/readyz")
 	if err != nil {
@@ -176,24 +177,24 @@ func testStopAndRestart(t *testing.T, path string) {
 	}
 	resp.Body.Close()
 	if resp.StatusCode != 200 {
-		t.Errorf("readyz: %s", resp.Status)
+		t.Errorf("GET /readyz = %s, want 200", resp.Status)
 	}
 	banner := strings.Join(p.lines, "\n")
 	for _, want := range []string{dir, "fsync always", p.addr} {
 		if !strings.Contains(banner, want) {
-			t.Errorf("%q is missing in\n%s", want, banner)
+			t.Errorf("want %q in the banner:\n%s", want, banner)
 		}
 	}
 	if err := p.stop(t, syscall.SIGTERM); err != nil {
-		t.Errorf("after SIGTERM, the server ended with %v, want exit code 0:\n%s", err, p.stderr.String())
+		t.Errorf("after SIGTERM, the server exited with %v, want exit code 0:\n%s", err, p.stderr.String())
 	}
 
 	p = start(t, path, "--data-dir", dir)
 	if got := ask(t, p.addr, "STRLEN", "greeting"); got != ":5" {
-		t.Errorf("after the restart: %s", got)
+		t.Errorf("STRLEN after the restart = %s, want :5", got)
 	}
 	if err := p.stop(t, os.Interrupt); err != nil {
-		t.Errorf("after SIGINT, the server ended with %v, want exit code 0:\n%s", err, p.stderr.String())
+		t.Errorf("after SIGINT, the server exited with %v, want exit code 0:\n%s", err, p.stderr.String())
 	}
 }
 
@@ -242,7 +243,7 @@ func testRefusals(t *testing.T, path string) {
 		fails(t, path, tc.env, tc.want, args...)
 	}
 	if after := tree(t, dir); after != before {
-		t.Errorf("something was touched. Before:\n%s\nafter:\n%s", before, after)
+		t.Errorf("a failed startup modified files. Before:\n%s\nAfter:\n%s", before, after)
 	}
 }
 
@@ -255,10 +256,10 @@ func testSecondServer(t *testing.T, path string) {
 	fails(t, path, nil, []string{p.addr, "in use"}, "--addr", p.addr, "--admin-addr=127.0.0.1:0", "--data-dir", other)
 	fails(t, path, nil, []string{p.admin, "in use"}, "--addr=127.0.0.1:0", "--admin-addr", p.admin, "--data-dir", other)
 	if _, err := os.Stat(other); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a server that found its port in use has made %s", other)
+		t.Errorf("the server created %s although its port was in use", other)
 	}
 	if got := ask(t, p.addr, "PING"); got != "+PONG" {
-		t.Errorf("the first server is disturbed: %s", got)
+		t.Errorf("PING to the first server = %s, want +PONG", got)
 	}
 	if err := p.stop(t, syscall.SIGTERM); err != nil {
 		t.Error(err)
@@ -266,7 +267,7 @@ func testSecondServer(t *testing.T, path string) {
 	before := tree(t, data)
 	fails(t, path, nil, []string{data, "8"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=16", "--data-dir", data)
 	if after := tree(t, data); after != before {
-		t.Errorf("a refused start changed the directory. Before:\n%s\nafter:\n%s", before, after)
+		t.Errorf("a failed startup modified the directory. Before:\n%s\nAfter:\n%s", before, after)
 	}
 }
 
@@ -291,10 +292,10 @@ func testReload(t *testing.T, path string) {
 	write(hash("old"))
 	p := start(t, path, "--in-memory", "--users-file", users)
 	if got := ask(t, p.addr, "AUTH", "old"); got != "+OK" {
-		t.Fatal(got)
+		t.Fatalf("AUTH with the initial password = %q, want +OK", got)
 	}
 	if got := ask(t, p.addr, "GET", "x"); !strings.HasPrefix(got, "-NOAUTH") {
-		t.Error(got)
+		t.Errorf("GET without authentication = %q, want NOAUTH", got)
 	}
 	write("not a hash")
 	p.cmd.Process.Signal(syscall.SIGHUP)
@@ -305,17 +306,17 @@ func testReload(t *testing.T, path string) {
 	deadline := time.Now().Add(time.Minute)
 	for ask(t, p.addr, "AUTH", "new") != "+OK" {
 		if time.Now().After(deadline) {
-			t.Fatal("the new password is not taken")
+			t.Fatal("the new password was not accepted within a minute of SIGHUP")
 		}
 	}
 	if got := ask(t, p.addr, "AUTH", "old"); !strings.HasPrefix(got, "-WRONGPASS") {
-		t.Errorf("the old password: %s", got)
+		t.Errorf("AUTH with the old password = %s, want WRONGPASS", got)
 	}
 	if err := p.stop(t, syscall.SIGTERM); err != nil {
 		t.Error(err)
 	}
 	if text := p.stderr.String(); strings.Contains(text, "pbkdf2") || strings.Contains(text, "not a hash\"") {
-		t.Errorf("the log holds secrets: %s", text)
+		t.Errorf("the log contains secrets: %s", text)
 	}
 }
 
@@ -331,7 +332,7 @@ func testCheck(t *testing.T, path string) {
 	for _, command := range []string{"check", "repair"} {
 		out, err := exec.Command(path, command, data).CombinedOutput()
 		if err != nil || !regexp.MustCompile(`(?m)^verdict: ok$`).Match(out) {
-			t.Errorf("vega-server %s ended with %v, want the verdict ok:\n%s", command, err, out)
+			t.Errorf("vega-server %s exited with %v, want \"verdict: ok\":\n%s", command, err, out)
 		}
 	}
 	if after := tree(t, data); after != before {
@@ -352,9 +353,9 @@ func testShutdown(t *testing.T, path string) {
 	select {
 	case err := <-p.ended:
 		if err != nil {
-			t.Errorf("the server ended with %v, want exit code 0:\n%s", err, p.stderr.String())
+			t.Errorf("the server exited with %v, want exit code 0:\n%s", err, p.stderr.String())
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("it does not end")
+		t.Fatal("the server did not exit within a minute of SHUTDOWN")
 	}
 }

@@ -73,17 +73,17 @@ func TestSystemd_NodeStartsWithoutTheOtherNodes(t *testing.T) {
 	}
 	first, status := startNode(0)
 	if !strings.Contains(status, "waiting for the other nodes") {
-		t.Errorf("the status of the first node is %q, want that it waits for the others", status)
+		t.Errorf("status of the first node = %q, want it to be waiting for the other nodes", status)
 	}
 	second, _ := startNode(1)
 	wait := exec.CommandContext(t.Context(), clustertest.Client(t), "--addr", address(2),
 		"cluster", "status", "--wait", "--within", "1m")
 	if output, err := wait.CombinedOutput(); err != nil {
-		t.Fatalf("the nodes have not formed a cluster: %v\n%s", err, output)
+		t.Fatalf("the nodes did not form a cluster: %v\n%s", err, output)
 	}
 	kill(first)
 	kill(second)
 	if _, status := startNode(0); status != "running" {
-		t.Errorf("the status after a restart without a majority is %q, want running", status)
+		t.Errorf(`status after a restart without a majority = %q, want "running"`, status)
 	}
 }

@@ -77,7 +77,7 @@ func runBacklogs(ctx context.Context, o options, servers []*server) error {
 		p.print()
 	}
 	if len(failed) > 0 {
-		return fmt.Errorf("failed with a backlog: %s", strings.Join(failed, ", "))
+		return fmt.Errorf("backlog programs failed: %s", strings.Join(failed, ", "))
 	}
 	return nil
 }

@@ -38,13 +38,13 @@ func failover(ctx context.Context, o options) error {
 		o.names = []string{"router", "spared", "nodes", "redis", "redis-calm"}
 	}
 	fmt.Printf("%-32s %-8s %8s %6s %14s %6s %10s\n",
-		"server", "queue", "accepted", "kills", "of the leader", "lost", "ran twice")
+		"server", "queue", "accepted", "kills", "leader kills", "lost", "ran twice")
 	var failure error
 	lost := 0
 	for _, name := range o.names {
 		n, err := failoverOn(ctx, o, name, filepath.Join(dir, name))
 		if err != nil {
-			return fmt.Errorf("%s: %w; logs and lists of jobs: %s", name, err, dir)
+			return fmt.Errorf("%s: %w (logs and job lists are in %s)", name, err, dir)
 		}
 		lost += n
 		if (name == "router" || name == "spared") && n > 0 {
@@ -52,7 +52,7 @@ func failover(ctx context.Context, o options) error {
 		}
 	}
 	if lost > 0 {
-		fmt.Println("logs and lists of jobs:", dir)
+		fmt.Println("logs and job lists are in", dir)
 		return failure
 	}
 	return os.RemoveAll(dir)
@@ -63,7 +63,7 @@ func failover(ctx context.Context, o options) error {
 func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err error) {
 	start := groups[name]
 	if start == nil {
-		return 0, errors.New("the groups are router, spared, nodes, redis and redis-calm")
+		return 0, errors.New("unknown group; choose router, spared, nodes, redis or redis-calm")
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return 0, err
@@ -148,7 +148,7 @@ func newQueue(o options, dir, name string) (*queue, error) {
 	}
 	q := &queue{name: name, command: commands[name], dir: filepath.Join(dir, name)}
 	if q.command == nil {
-		return nil, fmt.Errorf("there is no queue %q", name)
+		return nil, fmt.Errorf("unknown queue %q", name)
 	}
 	return q, os.Mkdir(q.dir, 0o700)
 }

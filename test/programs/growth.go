@@ -40,7 +40,7 @@ func withCluster(ctx context.Context, o options, nodes, partitions int, use func
 	err = use(&growingCluster{c, o, dir})
 	err = errors.Join(err, saveLogsAndClose(c, dir))
 	if err != nil {
-		return fmt.Errorf("%w; logs: %s", err, dir)
+		return fmt.Errorf("%w (logs are in %s)", err, dir)
 	}
 	return os.RemoveAll(dir)
 }

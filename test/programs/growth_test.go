@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-var tools = flag.String("tools", "../../dist/programs", "folder with the libraries and vega-server: see make programs")
+var tools = flag.String("tools", "../../dist/programs", "directory that contains the libraries and "+
+	"vega-server (see make programs)")
 
 // Four client libraries stay connected to the first node while the cluster grows, splits partitions
 // and drains that node. None of them retries or reconnects, so any error or lost connection fails
@@ -47,25 +48,26 @@ func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
 	before := c.namedConnections(t)
 	for _, name := range []string{"go-redis", "ioredis", "phpredis", "bull:"} {
 		if !strings.Contains(fmt.Sprint(before), name) {
-			t.Errorf("%s has no connection: %q", name, before)
+			t.Errorf("found no connection for %s in %q", name, before)
 		}
 	}
 
 	c.growSplitAndDrain(t)
 
 	if after := c.namedConnections(t); !slices.Equal(after, before) {
-		t.Errorf("the connections were\n%q\nand are\n%q", before, after)
+		t.Errorf("the connections changed from\n%q\nto\n%q", before, after)
 	}
 	stop()
 	if err := <-counted; err != nil {
-		t.Errorf("go-redis: %v", err)
+		t.Errorf("the go-redis client failed: %v", err)
 	}
 	ioredis()
 	phpredis()
 	bullmq()
 	accepted, lost, twice, err := jobs.count()
 	if err != nil || lost > 0 || twice > 0 {
-		t.Errorf("of %d jobs, %d were lost and %d ran twice; %v", accepted, lost, twice, err)
+		t.Errorf("of %d jobs, %d were lost and %d ran twice (error: %v); want each to run once",
+			accepted, lost, twice, err)
 	}
 	t.Logf("%d connections, %d partitions, %d jobs", len(before), c.partitions(t.Context()), accepted)
 }
@@ -86,7 +88,7 @@ func (c *growingCluster) growSplitAndDrain(t *testing.T) {
 		must(t, wait(ctx, what, func() error {
 			s, err := c.Status(ctx)
 			if err == nil && !done(s) {
-				err = fmt.Errorf("%d partitions on %+v", len(s.Partitions), s.Nodes)
+				err = fmt.Errorf("the cluster has %d partitions on the nodes %+v", len(s.Partitions), s.Nodes)
 			}
 			return err
 		}))
@@ -123,7 +125,7 @@ func (c *growingCluster) startScript(t *testing.T, name, script string, roles ..
 	}
 	if err := wait(t.Context(), name, q.works); err != nil {
 		output, _ := os.ReadFile(filepath.Join(q.dir, roles[0]+".log")) // it may explain the error
-		t.Fatalf("the queue runs no job: %v\n%s", err, output)
+		t.Fatalf("the queue did not run any jobs: %v\n%s", err, output)
 	}
 	return q, func() {
 		must(t, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
@@ -131,7 +133,7 @@ func (c *growingCluster) startScript(t *testing.T, name, script string, roles ..
 			err := waits[i]()
 			output, _ := os.ReadFile(filepath.Join(q.dir, role+".log")) // a missing log fails the check below
 			if err != nil || !strings.HasSuffix(string(output), "PASS\n") {
-				t.Errorf("%s %s ended with %v, want PASS as its last line:\n%s", name, role, err, output)
+				t.Errorf("%s %s exited with %v, want PASS as its last line:\n%s", name, role, err, output)
 			}
 		}
 	}
@@ -173,7 +175,7 @@ func countWithGoRedis(ctx context.Context, addr string) error {
 		}
 		for _, reply := range replies {
 			if reply.(*redis.IntCmd).Val() != want {
-				return fmt.Errorf("%v, want %d", reply, want)
+				return fmt.Errorf("got %v, want %d", reply, want)
 			}
 		}
 	}

@@ -31,30 +31,31 @@ func main() {
 		return
 	}
 	var o options
-	flag.StringVar(&o.tools, "tools", "../../dist/programs", "folder into which install.sh has installed the libraries")
+	flag.StringVar(&o.tools, "tools", "../../dist/programs", "directory in which install.sh installed the libraries")
 	flag.StringVar(&o.addr, "addr", "",
-		"run on the server at this host:port instead; it must be empty, and is emptied after each program")
-	flag.IntVar(&o.nodes, "nodes", 3, "number of nodes of the cluster")
-	flag.IntVar(&o.partitions, "partitions", 12, "number of partitions of the cluster")
-	flag.BoolVar(&o.kill, "kill", true, "kill the leader of the cluster when a program has written its first key")
-	flag.DurationVar(&o.limit, "limit", 5*time.Minute, "time limit of each program")
-	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results into test/programs/RESULTS.md")
+		"run against the server at this host:port; it must be empty and is flushed after each program")
+	flag.IntVar(&o.nodes, "nodes", 3, "number of nodes in the cluster")
+	flag.IntVar(&o.partitions, "partitions", 12, "number of partitions in the cluster")
+	flag.BoolVar(&o.kill, "kill", true, "kill the cluster's leader once a program has written its first key")
+	flag.DurationVar(&o.limit, "limit", 5*time.Minute, "timeout for each program")
+	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results to test/programs/RESULTS.md")
 	flag.DurationVar(&o.failover, "failover", 0,
-		"enqueue jobs for this time while nodes are killed, and count those that are lost, instead of the programs")
+		"instead of the programs, enqueue jobs for this long while nodes are killed, and count lost jobs")
 	flag.DurationVar(&o.rate, "rate", 0,
-		"with --addr: print the jobs per second that the named queue runs in this time, instead of the programs")
+		"instead of the programs, measure the named queue's jobs per second for this long (requires --addr)")
 	flag.BoolVar(&o.growth, "growth", false,
-		"with --rate: compare the rates of bullmq on clusters that grow, instead of the programs")
-	flag.IntVar(&o.backlog, "backlog", 0, "run the bulk operations of queues with so many jobs, instead of the programs")
-	flag.BoolVar(&o.sentinel, "sentinel", false, "run Sentinel clients through failovers, instead of the programs")
-	flag.StringVar(&o.redis, "redis", "", "with --failover or --backlog: a redis-server, to do the same with")
+		"instead of the programs, compare bullmq's throughput on growing clusters (requires --rate)")
+	flag.IntVar(&o.backlog, "backlog", 0, "instead of the programs, run the queues' bulk operations "+
+		"on this many jobs")
+	flag.BoolVar(&o.sentinel, "sentinel", false, "instead of the programs, run Sentinel clients through failovers")
+	flag.StringVar(&o.redis, "redis", "", "path to a redis-server to compare with in --failover and --backlog")
 	flag.Parse()
 	o.names = flag.Args()
 	logging.Disable() // go-redis logs every failed connection attempt
 	if o.updateDocs && (o.addr != "" || len(o.names) > 0) {
 		fmt.Fprintln(os.Stderr,
-			"programs: the docs have the results of all programs on VegaDB: "+
-				"--update-docs goes without --addr and names")
+			"programs: --update-docs cannot be combined with --addr or program names, because the docs "+
+				"list the results of all programs on VegaDB")
 		os.Exit(2)
 	}
 	if err := run(context.Background(), o); err != nil {
@@ -158,7 +159,7 @@ func runPrograms(ctx context.Context, o options, programs []program, servers []*
 		}
 	}
 	if len(worse) > 0 {
-		return fmt.Errorf("passed before, fail now: %s", strings.Join(worse, ", "))
+		return fmt.Errorf("programs that used to pass now fail: %s", strings.Join(worse, ", "))
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func find(tools string, names []string) ([]program, error) {
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(programs, func(p program) bool { return p.Name == name }) {
-			return nil, fmt.Errorf("there is no program %q", name)
+			return nil, fmt.Errorf("unknown program %q", name)
 		}
 	}
 	programs = slices.DeleteFunc(programs, func(p program) bool {
@@ -114,7 +114,7 @@ func findScripts(tools string) ([]program, error) {
 			version := regexp.MustCompile(`(?m)^\W*` + regexp.QuoteMeta(library) +
 				`["=: ]+(?:\d:)?([0-9.]*[0-9])`).FindSubmatch(pins)
 			if version == nil {
-				return nil, fmt.Errorf("%s: no version of %s in %s", file, library, pinsOf(folder))
+				return nil, fmt.Errorf("%s: no version of %s is pinned in %s", file, library, pinsOf(folder))
 			}
 			name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
 			programs = append(programs, program{
@@ -165,7 +165,7 @@ func (p *program) run(ctx context.Context, addr string, o options) (result, erro
 	began := time.Now()
 	cmd, err := startClient(o, addr, log, p.command)
 	if err != nil {
-		return result{}, fmt.Errorf("%w (install.sh installs what the programs need)", err)
+		return result{}, fmt.Errorf("%w (run install.sh to install the programs' dependencies)", err)
 	}
 	stop := context.AfterFunc(ctx, func() { killGroup(cmd) })
 	err = cmd.Wait()
@@ -178,7 +178,7 @@ func (p *program) run(ctx context.Context, addr string, o options) (result, erro
 	r := result{Seconds: time.Since(began).Seconds(), Output: string(text)}
 	r.Pass = err == nil && strings.HasSuffix(strings.TrimSpace(r.Output), "PASS")
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		r.Output += fmt.Sprintf("FAIL: no end within %v\n", o.limit)
+		r.Output += fmt.Sprintf("FAIL: did not finish within %v\n", o.limit)
 	}
 	return r, nil
 }

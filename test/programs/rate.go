@@ -14,7 +14,7 @@ import (
 // o.addr. The jobs and cluster-jobs benchmarks in bench/ use it.
 func printRate(ctx context.Context, o options) error {
 	if o.addr == "" || len(o.names) != 1 {
-		return errors.New("--rate needs --addr and the name of a queue")
+		return errors.New("--rate requires --addr and exactly one queue name")
 	}
 	s := connect(o.addr, o.addr)
 	if err := s.empty(ctx); err != nil {

@@ -197,7 +197,7 @@ func (g *replicated) hasReplica(ctx context.Context) error {
 	defer c.Close()
 	info, err := c.Info(ctx, "replication").Result()
 	if err == nil && !strings.Contains(info, "state=online") {
-		err = errors.New("the master has no replica")
+		err = errors.New("the master has no online replica")
 	}
 	return err
 }

@@ -38,7 +38,7 @@ func printSums(programs []program, servers []*server) {
 				passed++
 			}
 		}
-		fmt.Printf("%s: %d of %d programs pass\n", s.name, passed, ran)
+		fmt.Printf("%s: %d of %d programs passed\n", s.name, passed, ran)
 	}
 }
 
@@ -68,7 +68,7 @@ func writeRecord(programs []program, version string) error {
 	before, rest, ok := strings.Cut(string(text), begin)
 	_, after, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
-		return fmt.Errorf("%s has no place for the table: %s%s", docs, begin, end)
+		return fmt.Errorf("%s is missing the markers for the table: %s%s", docs, begin, end)
 	}
 	var table strings.Builder
 	fmt.Fprintf(&table,

@@ -49,8 +49,8 @@ func runSentinelClients(ctx context.Context, o options) (err error) {
 	ran := 0
 	for _, trial := range []sentinelTrial{
 		{name: "leader transfers", cause: transfer, planned: true},
-		{name: "orderly stop", cause: stop, planned: true, masterLast: true},
-		{name: "orderly stop of the first sentinel", cause: stop, planned: true},
+		{name: "graceful shutdown", cause: stop, planned: true, masterLast: true},
+		{name: "graceful shutdown of the first sentinel", cause: stop, planned: true},
 		{name: "kill", cause: kill},
 		{name: "freeze", cause: freeze, masterLast: true},
 		{name: "freeze of the first sentinel", cause: freeze},
@@ -65,7 +65,7 @@ func runSentinelClients(ctx context.Context, o options) (err error) {
 		}
 	}
 	if ran < len(o.names) {
-		return fmt.Errorf("not all of %q are trials", o.names)
+		return fmt.Errorf("unknown trial name in %q", o.names)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func findMaster(ctx context.Context, c *clustertest.Cluster) (master *clustertes
 				return nil
 			}
 		}
-		return fmt.Errorf("the sentinel names %q, %v", addr, err)
+		return fmt.Errorf("the sentinel returned %q, %v; want the address of a node", addr, err)
 	})
 	return master, err
 }
@@ -216,7 +216,7 @@ func awaitWrites(ctx context.Context, writers []sentinelWriter) error {
 		time.Sleep(500 * time.Millisecond) // poll slowly, because the logs are long
 		for i, w := range writers {
 			if acknowledged, rest := w.output(); len(acknowledged) < before[i]+30 {
-				err = errors.Join(err, fmt.Errorf("%s completes no writes: %.1000s", w.library, rest))
+				err = errors.Join(err, fmt.Errorf("%s is not completing any writes: %.1000s", w.library, rest))
 			}
 		}
 		return err
@@ -242,10 +242,10 @@ func (w sentinelWriter) check(ctx context.Context, c *redis.Client, planned bool
 			lost++
 		}
 	}
-	fmt.Printf("  %-10s %5d acknowledged, %d failed, %d repeated, %d lost\n",
+	fmt.Printf("  %-10s %5d acknowledged, %d failed, %d duplicated, %d lost\n",
 		w.library, len(acknowledged), strings.Count(rest, "write failed:"), repeated, lost)
 	if lost > 0 || (planned && repeated > 0) {
-		return fmt.Errorf("%s has lost %d writes and repeated %d: %.1000s", w.library, lost, repeated, rest)
+		return fmt.Errorf("%s lost %d writes and duplicated %d: %.1000s", w.library, lost, repeated, rest)
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func connectToCluster(c *clustertest.Cluster, n *clustertest.Node) *server {
 func (s *server) empty(ctx context.Context) error {
 	keyspace, err := s.client.InfoMap(ctx, "keyspace").Result()
 	if err == nil && len(keyspace["Keyspace"]) > 0 {
-		err = errors.New("it has data, and the programs would delete it")
+		err = errors.New("the database is not empty, and the programs would delete its contents")
 	}
 	if err != nil {
 		return fmt.Errorf("server %s: %w", s.addr, err)

@@ -26,26 +26,26 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 		return command(t, "cat", "dist/release/SHA256SUMS")
 	}
 	if first, second := build("077", "Asia/Tokyo"), build("022", "UTC"); first != second {
-		t.Errorf("two builds differ:\n%s\n\n%s", first, second)
+		t.Errorf("the checksums of two builds differ:\n%s\n\n%s", first, second)
 	}
 	want := version.Release + "+" + command(t, "git", "rev-parse", "HEAD")[:12]
 	t.Chdir("dist/release")
 	command(t, "sha256sum", "--check", "--strict", "SHA256SUMS")
 	if notes := command(t, "cat", "notes.md"); notes == "" || strings.Contains(notes, "## [") {
-		t.Errorf("the notes are not one part of the changelog: %q", notes)
+		t.Errorf("release notes = %q, want exactly one section of the changelog", notes)
 	}
 
 	archive := command(t, "tar", "--list", "--file", single(t, "*.tar.gz")) + "\n"
 	for _, file := range []string{"docs/operations.md", "packaging/vega-router.service", "packaging/vega-router.toml"} {
 		if !strings.Contains(archive, "/"+file+"\n") {
-			t.Errorf("the archive lacks %s", file)
+			t.Errorf("the archive is missing %s", file)
 		}
 	}
 
 	chart := command(t, "tar", "--extract", "--to-stdout", "--file", single(t, "*.tgz"),
 		"vegadb/Chart.yaml", "vegadb/values.yaml", "vegadb/templates/statefulset.yaml")
 	if !strings.Contains(chart, "appVersion: "+version.Release) {
-		t.Errorf("the Helm chart does not name the version %s", version.Release)
+		t.Errorf("the Helm chart does not contain appVersion %s", version.Release)
 	}
 
 	root := t.TempDir()
@@ -60,7 +60,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 	command(t, "dpkg", "--root="+root, "--install", single(t, "*.deb"))
 	for _, program := range []string{"server", "client", "router"} {
 		if got := command(t, filepath.Join(root, "usr/bin/vega-"+program), "version"); !strings.HasPrefix(got, "vega-"+program+" "+want+" (") {
-			t.Errorf("%s says %q, want version %s", program, got, want)
+			t.Errorf("vega-%s version printed %q, want version %s", program, got, want)
 		}
 		var list struct{ Components []any }
 		text, err := os.ReadFile(single(t, "vega-"+program+"_*.cdx.json"))
@@ -68,7 +68,8 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 			err = json.Unmarshal(text, &list)
 		}
 		if err != nil || len(list.Components) < 5 {
-			t.Errorf("%s: a list of %d libraries, %v", program, len(list.Components), err)
+			t.Errorf("the SBOM of vega-%s lists %d libraries (error: %v), want at least 5",
+				program, len(list.Components), err)
 		}
 	}
 	for _, example := range []string{"vega-server-cluster.conf", "vega-router.toml", "monitoring/prometheus.yml", "monitoring/vegadb-rules.yml",
@@ -78,7 +79,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 	command(t, "dpkg", "--root="+root, "--purge", "vegadb")
 	filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && !strings.Contains(path, "var/lib/dpkg") {
-			t.Errorf("%s is left when the package is removed", path)
+			t.Errorf("%s remains after the package was removed", path)
 		}
 		return err
 	})
@@ -90,7 +91,7 @@ func TestRelease_IsRefusedForAVersionInDevelopment(t *testing.T) {
 	}
 	out, err := exec.CommandContext(t.Context(), "../../scripts/release.sh").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "set Release") {
-		t.Errorf("release.sh ended with %v and printed %s, want an error that says to set Release", err, out)
+		t.Errorf("release.sh exited with %v and printed %s, want an error that says to set Release", err, out)
 	}
 }
 

@@ -121,7 +121,7 @@ func (c *connection) send(commands ...[]string) (reply any) {
 	for i, command := range commands {
 		v, _ := resp.ParseValue([]byte(replies[i])) // errors are compared like other replies
 		if resptest.Lost(replies[i]) {
-			c.t.Fatalf("%q: %s", command, replies[i])
+			c.t.Fatalf("no reply to %q: %s", command, replies[i])
 		}
 		if hasCursor(command) && len(v.Elements) == 2 {
 			c.cursor = fmt.Sprint(v.Elements[1].N)
@@ -179,7 +179,8 @@ func TestReplies_AreThoseOfRedisOrListedWithAReason(t *testing.T) {
 	scenarios := readScenarios(t)
 	reasons := readDifferences(t)
 	if equal := len(scenarios) - len(reasons); equal < leastEqual {
-		t.Errorf("only %d of %d scenarios are not listed, want at least %d", equal, len(scenarios), leastEqual)
+		t.Errorf("only %d of %d scenarios are expected to match Redis, want at least %d",
+			equal, len(scenarios), leastEqual)
 	}
 	c := connect(t)
 	for _, s := range scenarios {
@@ -191,7 +192,7 @@ func TestReplies_AreThoseOfRedisOrListedWithAReason(t *testing.T) {
 		})
 	}
 	for id := range reasons {
-		t.Errorf("%s is listed, but there is no such scenario", id)
+		t.Errorf("differences.txt lists %s, but there is no such scenario", id)
 	}
 }
 
@@ -230,11 +231,12 @@ func (c *connection) check(s *scenario, reason string) {
 	}
 	switch isRefusal := strings.HasPrefix(reason, "Refused"); {
 	case reason == "" && difference != "":
-		c.t.Errorf("the reply differs (refused: %v): %s", c.refused, difference)
+		c.t.Errorf("the reply differs from Redis (rejected as unsupported: %v): %s", c.refused, difference)
 	case reason != "" && difference == "":
-		c.t.Errorf("the reply is equal, but testdata/differences.txt lists it under %q", reason)
+		c.t.Errorf("the reply matches Redis, but testdata/differences.txt lists it under %q", reason)
 	case reason != "" && isRefusal != c.refused:
-		c.t.Errorf("refused: %v, but listed under %q: %s", c.refused, reason, difference)
+		c.t.Errorf("rejected as unsupported = %v, which contradicts the listed reason %q: %s",
+			c.refused, reason, difference)
 	case reason != "":
 		c.t.Logf("%s\n%s", reason, difference)
 	}

@@ -17,7 +17,7 @@ const (
 	reply       aspect = "reply"
 	events      aspect = "keyspace events"
 	statistics  aspect = "statistics"
-	broadcasts  aspect = "invalidations of BCAST"
+	broadcasts  aspect = "BCAST invalidations"
 	trackedKeys aspect = "invalidations of keys that were read"
 )
 
@@ -102,7 +102,8 @@ func (o *observer) readPushes(conn *resptest.Client, awaitEvent bool) (published
 			invalidated = append(invalidated, words[1:]...)
 			awaitInvalidation = !slices.Contains(invalidated, marker)
 		default:
-			o.t.Fatalf("%q after the events %q and the invalidations %q", push, published, invalidated)
+			o.t.Fatalf("unexpected push %q after the events %q and the invalidations %q",
+				push, published, invalidated)
 		}
 	}
 	invalidated = slices.DeleteFunc(invalidated, isMarker)

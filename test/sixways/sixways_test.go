@@ -62,7 +62,7 @@ func TestCommands_BehaveTheSameHoweverTheyArrive(t *testing.T) {
 	}
 	for _, rule := range rules() {
 		if !used[rule.name] {
-			t.Errorf("remove this difference from its list, because it does not occur: %s", rule.name)
+			t.Errorf("this difference no longer occurs, so remove its rule: %s", rule.name)
 		}
 	}
 }
@@ -125,7 +125,7 @@ func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, u
 		}
 	}
 	if n > mostShown {
-		t.Errorf("%s, %s: %d differences in all (-v shows them)", w, a, n)
+		t.Errorf("%s, %s: %d differences in total (use -v to see them all)", w, a, n)
 	}
 }
 
@@ -139,7 +139,7 @@ func readSteps(t *testing.T) (steps []step) {
 		}
 	}
 	if len(steps) < 2000 {
-		t.Fatalf("only %d commands in %q: have the files moved?", len(steps), conformanceFiles)
+		t.Fatalf("found only %d commands in %q; have the files moved?", len(steps), conformanceFiles)
 	}
 	return steps
 }
@@ -169,7 +169,7 @@ func readFile(t *testing.T, path string) (steps []step) {
 			continue
 		}
 		if err != nil {
-			t.Fatalf("%s: the line cannot be parsed: %v", st.place, err)
+			t.Fatalf("%s: cannot parse the line: %v", st.place, err)
 		}
 		steps = append(steps, st)
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-var redisServer = flag.String("redis-server", "", "test this Redis program instead of VegaDB")
+var redisServer = flag.String("redis-server", "", "path to a redis-server binary to test instead of VegaDB")
 
 // A way is a method of sending a command to the server.
 type way string

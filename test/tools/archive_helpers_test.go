@@ -122,7 +122,7 @@ func (w *world) awaitStatus(wanted func(s *wire.ArchiveStatus) bool) {
 			err = json.Unmarshal(reply, &s)
 		}
 		if err == nil && (s.Archive == nil || !wanted(s.Archive)) {
-			err = fmt.Errorf("the status is %+v", s.Archive)
+			err = fmt.Errorf("unexpected archive status %+v", s.Archive)
 		}
 		return err
 	})
@@ -154,7 +154,7 @@ func (w *world) awaitUploads() {
 			return
 		}
 		if time.Since(since) > 3*time.Minute {
-			w.Fatal("the lag stays at", lag)
+			w.Fatal("the archive did not catch up; its lag is", lag)
 		}
 		// Poll slowly, because each status request uses real CPU time even on a simulated clock.
 		time.Sleep(50 * time.Millisecond)
@@ -209,14 +209,14 @@ func (w *world) valuesAt(target undo.Target) (string, error) {
 func (w *world) expect(target undo.Target, value string) {
 	w.Helper()
 	if got, err := w.valuesAt(target); err != nil || got != fmt.Sprintf("[%s] [%[1]s]", value) {
-		w.Errorf("the values are %s, %v; want %s", got, err, value)
+		w.Errorf("restored values = %s, %v; want both to be %s", got, err, value)
 	}
 }
 
 func (w *world) expectError(err error, text string) {
 	w.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
-		w.Errorf("the error is %v, want %q", err, text)
+		w.Errorf("got error %v, want one that contains %q", err, text)
 	}
 }
 
@@ -231,7 +231,7 @@ func (w *world) awaitFork() (timelines []string) {
 	suite.EventuallySucceeds(w, func() error {
 		_, err := archive.Open(w.Context(), w.dir, "")
 		if !errors.Is(err, archive.ErrFork) {
-			return fmt.Errorf("no fork: %v", err)
+			return fmt.Errorf("archive.Open() = %v, want ErrFork", err)
 		}
 		for _, line := range strings.Split(err.Error(), "\n")[1:] {
 			timelines = append(timelines, strings.TrimSuffix(strings.Fields(line)[1], ":"))

@@ -92,7 +92,7 @@ func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
 		f := objects[len(objects)-2]
 		content := f.read()
 		for name, damaged := range map[string][]byte{
-			"cut": content[:len(content)-1], "empty": nil, "of another partition": w.files(0, ".records")[1].read(),
+			"cut": content[:len(content)-1], "empty": nil, "from another partition": w.files(0, ".records")[1].read(),
 			"changed": slices.Concat(content[:5], []byte{content[5] ^ 1}, content[6:]),
 		} {
 			t.Log(name)
@@ -128,12 +128,12 @@ func TestReader_NamesAChildWithoutObjects(t *testing.T) {
 		split(w, w.db, 0)
 		suite.EventuallySucceeds(w, func() error {
 			if err := w.problems(); !strings.Contains(fmt.Sprint(err), fmt.Sprint("partition ", child)) {
-				return fmt.Errorf("the problems are: %v", err)
+				return fmt.Errorf("Verify reported %v, want a problem that names the new partition", err)
 			}
 			return nil
 		})
 		if w.latest().Warning() == "" {
-			t.Error("a restore does not say that it may lack writes")
+			t.Error("the restore plan does not warn that writes may be missing")
 		}
 	})
 }
@@ -152,7 +152,7 @@ func TestRestore_NamesTheLastMomentThatAllPartitionsHave(t *testing.T) {
 			w.do("SET", "b", "2")
 			suite.EventuallySucceeds(w, func() error {
 				if moment, _ := w.latest().Complete(); !moment.After(idleSince) {
-					return errors.New("the idle partition holds the moment back")
+					return errors.New("the idle partition still holds back the latest complete time")
 				}
 				return nil
 			})
@@ -165,7 +165,8 @@ func TestRestore_NamesTheLastMomentThatAllPartitionsHave(t *testing.T) {
 				w.do("SET", "b", "later")
 				plan := w.latest()
 				if moment, limited := plan.Complete(); !limited || moment.After(lostAt) {
-					t.Fatalf("the restore names %v, but lacks a write of %v", moment, lostAt)
+					t.Fatalf("the plan claims to be complete up to %v, but is missing a write from %v",
+						moment, lostAt)
 				}
 				text := plan.Describe() + plan.Warning()
 				if !strings.Contains(text, "some have later writes") || !strings.Contains(text, "partitions [1]") {
@@ -188,7 +189,7 @@ func TestRestore_WarnsIfTheReportsAreLost(t *testing.T) {
 		vegadbtest.Stop(t, node)
 		removeAll(w.dir.Sub("progress"))
 		if warning := w.latest().Warning(); !strings.Contains(warning, "timelines") {
-			t.Errorf("the warning is %q", warning)
+			t.Errorf("Warning() = %q, want it to mention timelines", warning)
 		}
 	})
 }

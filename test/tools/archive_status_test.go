@@ -35,7 +35,7 @@ func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 		w.set("archive", place)
 		suite.EventuallySucceeds(w, func() error {
 			if len(w.files(0, ".base")) == 0 {
-				return errors.New("the parent has no base")
+				return errors.New("the parent partition has no base yet")
 			}
 			return nil
 		})
@@ -44,7 +44,7 @@ func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); {
 			w.awaitStatus(func(s *wire.ArchiveStatus) bool {
 				if s.Complete {
-					t.Fatal("the status calls an archive whole that cannot be restored")
+					t.Fatal("the status reports a complete archive, but the new partition cannot be restored")
 				}
 				return true
 			})

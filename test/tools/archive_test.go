@@ -55,7 +55,7 @@ func TestArchive_OutlastsASingleNodeWithAllItsData(t *testing.T) {
 		past := undo.FromArchive(w.open())
 		events := must(past.Events(t.Context()))
 		if len(events) != 1 || events[0].Command != "FLUSHALL" || events[0].User != "default" {
-			t.Fatalf("events: %+v", events)
+			t.Fatalf("Events() = %+v, want one FLUSHALL by the default user", events)
 		}
 		w.expect(events[0].Before(), "early")
 		if err := w.problems(); err != nil {
@@ -65,7 +65,7 @@ func TestArchive_OutlastsASingleNodeWithAllItsData(t *testing.T) {
 		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import, c.Partitions = place+"/", 3 })
 		got := w.do("GET", "a") + w.do("HGET", "h", "field") + w.do("STRLEN", "large") + w.do("FCALL", "hello", "0")
 		if want := "$4\r\nlast\r\n$5\r\nvalue\r\n:600000\r\n$5\r\nworld\r\n"; got != want {
-			t.Errorf("after the import: %q", got)
+			t.Errorf("replies after the import = %q, want %q", got, want)
 		}
 		w.expectError(w.trySet("archive", place), "is the archive of another cluster")
 
@@ -98,7 +98,7 @@ func TestArchive_OfAnIdleNodeGetsOnlyItsProgress(t *testing.T) {
 		w.awaitUploads()
 		w.awaitUploads()
 		if n := uploads.Load(); n > 0 {
-			t.Errorf("%d uploads", n)
+			t.Errorf("an idle node uploaded %d objects, want 0", n)
 		}
 	})
 }
@@ -143,7 +143,7 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 				return err
 			}
 			_, err = w.db.Admin(t.Context(), []byte(`{"op":"split","partition":1,"force":true}`))
-			return fmt.Errorf("no split: %v", err)
+			return fmt.Errorf("the partition has not split yet: %v", err)
 		})
 		suite.EventuallySucceeds(w, func() error { return cluster.WaitSettled(t.Context()) })
 		must(0, cluster.Stop(t.Context(), 0))
@@ -159,7 +159,7 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 		if gaps := r.Gaps(); len(gaps) > 0 || since > work.Began.UnixMilli() {
 			t.Log("gaps:", gaps, "since:", since)
 			if strings.Contains(fmt.Sprint(gaps), "partition 0") {
-				t.Error("the partition without a split has a gap")
+				t.Error("partition 0 has a gap although it was not split")
 			}
 		} else {
 			work.CheckPoints(undo.FromArchive(r), 8)
@@ -207,7 +207,7 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 			w.write("after")
 			suite.EventuallySucceeds(w, func() error {
 				if len(w.files(0, ".records")) == count {
-					return errors.New("the records wait for the base")
+					return errors.New("no new records were uploaded while the base is blocked")
 				}
 				return nil
 			})
@@ -240,7 +240,7 @@ func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
 		w.set("archive-keep", "1s")
 		suite.EventuallySucceeds(w, func() error {
 			if left := slices.Concat(w.files(0, ".records"), w.files(1, ".records")); len(left) > 0 {
-				return fmt.Errorf("%d objects are left", len(left))
+				return fmt.Errorf("%d expired objects remain", len(left))
 			}
 			return nil
 		})
@@ -301,12 +301,12 @@ func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 					return fmt.Errorf("%s, %v", got, err)
 				}
 				if moment, _ := w.latest().Complete(); !moment.After(lostAt) {
-					return fmt.Errorf("it ends at %v", moment)
+					return fmt.Errorf("the archive is only complete up to %v", moment)
 				}
 				return nil
 			})
 			if took := time.Since(lostAt); took > 10*time.Second {
-				t.Errorf("it took %v", took)
+				t.Errorf("replacing the lost object took %v, want at most 10s", took)
 			}
 			w.awaitUploads()
 		})
@@ -363,7 +363,8 @@ func TestArchive_KeepsBothTimelinesOfANodeThatWasSetBack(t *testing.T) {
 // other's, so they never disagree about an index. The archive must still detect the fork and keep
 // their writes apart.
 func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
-	for name, b := range map[string]string{"the original is idle": "shared", "it writes elsewhere": "original"} {
+	for name, b := range map[string]string{"the original is idle": "shared",
+		"the original writes to another partition": "original"} {
 		bubble.Run(t, name, func(t *testing.T) {
 			w := newWorld(t)
 			dataDir := t.TempDir()
@@ -389,7 +390,7 @@ func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
 			suite.EventuallySucceeds(w, func() error {
 				w.timeline = w.awaitFork()[0]
 				if moment, _ := w.latest().Complete(); !moment.After(stoppedAt) {
-					return errors.New("the original has not reported since")
+					return errors.New("the original has not reported since the copy stopped")
 				}
 				return nil
 			})
@@ -398,7 +399,7 @@ func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
 			w.awaitUploads()
 			w.timeline = ""
 			if got, err := w.valuesAt(undo.Latest()); got != "[shared] ["+b+"]" {
-				t.Errorf("the values are %s, %v", got, err)
+				t.Errorf("restored values = %s, %v; want only the original's writes", got, err)
 			}
 		})
 	}

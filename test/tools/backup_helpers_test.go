@@ -97,12 +97,12 @@ func equal(t testing.TB, got, want map[string]string) {
 	t.Helper()
 	for k, v := range want {
 		if got[k] != v {
-			t.Errorf("%s is %.40q, want %.40q", k, got[k], v)
+			t.Errorf("%s = %.40q, want %.40q", k, got[k], v)
 			break
 		}
 	}
 	if len(got) != len(want) {
-		t.Errorf("%d entries, want %d", len(got), len(want))
+		t.Errorf("got %d entries, want %d", len(got), len(want))
 	}
 }
 

@@ -52,7 +52,7 @@ func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
 		do(from, "XADD", key("stream"), "*", "f", "v")
 	}
 	if _, err := from.Put(t.Context(), key("string")+"k", nil); !errors.Is(err, client.ErrTooLarge) {
-		t.Errorf("a longer key: %v", err)
+		t.Errorf("Put with an oversized key = %v, want ErrTooLarge", err)
 	}
 
 	fs := vfs.NewMem()
@@ -65,18 +65,18 @@ func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
 		if err == nil {
 			record := loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed}
 			err = store(t.Context(), []loader.Record{record}, func(_ int, err error) {
-				t.Errorf("the restore refused the key %.6s: %.200v", e.Key, err)
+				t.Errorf("the restore rejected key %.6s: %.200v", e.Key, err)
 			})
 		}
 		if err != nil {
 			t.Fatalf("restoring the key %.6s failed: %.200v", e.Key, err)
 		}
 		if !bytes.Equal(do(from, "DUMP", string(e.Key)), do(to, "DUMP", string(e.Key))) {
-			t.Errorf("%.6s differs after the restore", e.Key)
+			t.Errorf("DUMP of key %.6s differs after the restore", e.Key)
 		}
 		restored++
 	}
 	if restored != 6 {
-		t.Errorf("%d keys were restored", restored)
+		t.Errorf("restored %d keys, want 6", restored)
 	}
 }

@@ -63,7 +63,7 @@ func checkOneMoment(t *testing.T, db *client.Client) {
 				steps++
 			}
 			if value > before || steps > 1 || value == "" {
-				t.Fatalf("no moment had these values: %v", got)
+				t.Fatalf("the backup is not a consistent point in time: %v", got)
 			}
 		}
 	}

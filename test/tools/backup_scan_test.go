@@ -62,13 +62,13 @@ func expectCopy(t *testing.T, original *client.Client, place string) {
 			return nil
 		})
 		if err != nil || len(all) != 201 {
-			t.Fatalf("%d entries: %v", len(all), err)
+			t.Fatalf("Scan returned %d entries, %v; want 201", len(all), err)
 		}
 		return all
 	}
 	equal(t, scan(db), scan(original))
 	if got := call(t, db, "LLEN", "list") + call(t, db, "FCALL", "f", "0"); got != ":4000\r\n:7\r\n" {
-		t.Errorf("the list and the function: %q", got)
+		t.Errorf("LLEN and FCALL after the import = %q, want 4000 and 7", got)
 	}
 }
 
@@ -94,7 +94,7 @@ func synchronize(t *testing.T, addr string, commands ...string) (file []byte, re
 	file, err = io.ReadAll(in)
 	file, found = bytes.CutSuffix(file, []byte(mark))
 	if err != nil || !found || len(mark) != 40 {
-		t.Fatalf("%d bytes without the mark %q: %v", len(file), mark, err)
+		t.Fatalf("read %d bytes, want a file that ends with the 40-byte mark %q (error: %v)", len(file), mark, err)
 	}
 	return file, ""
 }
@@ -110,13 +110,13 @@ func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 			file, refusal := synchronize(t, addr, fileOnly)
 			path := filepath.Join(t.TempDir(), "dump.rdb")
 			if err := os.WriteFile(path, file, 0o600); err != nil || refusal != "" {
-				t.Fatalf("writing the file returned %v, and SYNC the refusal %q; want neither", err, refusal)
+				t.Fatalf("WriteFile returned %v and SYNC returned the error %q, want no errors", err, refusal)
 			}
 			expectCopy(t, db, path)
 		}
 		file, _ := synchronize(t, cluster.Addrs()[0], fileOnly, "REPLCONF rdb-filter-only functions")
 		if !bytes.Contains(file, []byte("name=lib")) || len(file) > 200 {
-			t.Errorf("only the functions: %.200q", file)
+			t.Errorf("file with rdb-filter-only functions = %.200q, want only the library", file)
 		}
 	})
 }
@@ -132,7 +132,7 @@ func TestSync_RefusesReplicasAndUsersWithoutTheRight(t *testing.T) {
 		"":                       {"ACL SETUSER saver on nopass +sync +replconf", "AUTH saver p", fileOnly},
 	} {
 		if _, got := synchronize(t, addr, commands...); !strings.HasPrefix(got, want) || (want == "" && got != "") {
-			t.Errorf("%q: %q, want %q", commands, got, want)
+			t.Errorf("SYNC after %q returned %q, want %q", commands, got, want)
 		}
 	}
 }
@@ -158,7 +158,8 @@ func TestScan_NeverMixesTwoMoments(t *testing.T) {
 				return nil
 			})
 		if !errors.Is(err, want) || (err == nil && entries != 50) {
-			t.Errorf("partition %d loses its image: %d entries, %v", partition, entries, err)
+			t.Errorf("partition %d lost its snapshot: Scan returned %d entries, %v; want error %v",
+				partition, entries, err, want)
 		}
 	}
 }
@@ -186,7 +187,7 @@ func TestImport_LoadsABackupUnlessItIsDamaged(t *testing.T) {
 		c.InMemory = true
 		c.Import = place
 		if _, err := vegadb.Start(c); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %q", place, err, want)
+			t.Errorf("importing %s: Start() = %v, want an error that contains %q", place, err, want)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func wantSeries(t *testing.T, fs vfs.FS, want ...string) {
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == ".lock" })
 	if !slices.Equal(names, want) {
-		t.Fatalf("there are %v, want %v", names, want)
+		t.Fatalf("backups = %v, want %v", names, want)
 	}
 	for _, name := range names {
 		open(t, fs, filepath.Join("/b", name))
@@ -60,7 +60,7 @@ func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
 	o.Parallel = 1
 	path, _, err := backup.TakeNext(t.Context(), failing, backup.Local(fs, "/b"), 1, o)
 	if err == nil {
-		t.Fatal("the backup has succeeded")
+		t.Fatal("TakeNext succeeded, want an error")
 	}
 	if _, err := backup.Open(path); !errors.Is(err, backup.ErrIncomplete) {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func TestSeries_OneBackupOfASeriesAtATime(t *testing.T) {
 	fs := vfs.NewMem()
 	second := hooked(db, func(int, *wire.BackupBody, *wire.Response) (bool, error) {
 		if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(2)); !errors.Is(err, backup.ErrRunning) {
-			t.Errorf("a second backup at the same time: %v", err)
+			t.Errorf("concurrent TakeNext = %v, want ErrRunning", err)
 		}
 		return false, nil
 	})
@@ -181,15 +181,15 @@ func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
 				continue
 			}
 			if err != nil {
-				t.Fatalf("crash %d: %v", i, err)
+				t.Fatalf("crash %d: Open failed: %v", i, err)
 			}
 			if problems, err := b.Verify(t.Context(), nil); err != nil || len(problems) > 0 {
-				t.Fatalf("crash %d: %v %v", i, problems, err)
+				t.Fatalf("crash %d: Verify = %v, %v; want no problems", i, problems, err)
 			}
 			whole++
 		}
 		if whole == 0 {
-			t.Fatalf("crash %d of %d left no backup", i, len(clones))
+			t.Fatalf("crash %d of %d left no complete backup", i, len(clones))
 		}
 	}
 	// The next run cleans up the leftovers.
@@ -208,6 +208,6 @@ func TestMetrics_DescribeABackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got != string(want) {
-		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+		t.Errorf("Metrics() =\n%s\nwant:\n%s", got, want)
 	}
 }

@@ -57,7 +57,8 @@ func TestArchive_IsABackupAlsoWhenLeadersChange(t *testing.T) {
 			return false, nil
 		}), &archive, backup.Options{})
 	if err != nil || forgotten.Load() != 6 || m.Entries != 300 {
-		t.Fatalf("%v, %d interruptions, %+v", err, forgotten.Load(), m)
+		t.Fatalf("Stream returned error %v after %d interruptions, with manifest %+v; want success, 6 "+
+			"interruptions and 300 entries", err, forgotten.Load(), m)
 	}
 	whole := archive.Bytes()
 	fs := vfs.NewMem()
@@ -69,6 +70,6 @@ func TestArchive_IsABackupAlsoWhenLeadersChange(t *testing.T) {
 	// Ignore the error, because tar does not notice a truncation between two files.
 	_ = extract(t, bytes.NewReader(whole[:len(whole)*9/10]), fs, "/cut")
 	if _, err := backup.Open(backup.Local(fs, "/cut")); err == nil {
-		t.Error("an archive that was cut off is taken for a backup")
+		t.Error("Open accepted a truncated archive as a backup")
 	}
 }

@@ -36,7 +36,7 @@ func TestBackup_HoldsWhatTheClusterHeld(t *testing.T) {
 			var last backup.Progress
 			m, err := backup.Take(t.Context(), db, backup.Local(fs, "/backups/one"), backup.Options{Parallel: 3, Program: "test", Progress: func(p backup.Progress) {
 				if p.Bytes < last.Bytes || p.Partitions < last.Partitions || p.Of != 5 {
-					t.Errorf("%+v after %+v", p, last)
+					t.Errorf("progress = %+v after %+v, want it to increase toward 5 partitions", p, last)
 				}
 				last = p
 			}})
@@ -44,7 +44,8 @@ func TestBackup_HoldsWhatTheClusterHeld(t *testing.T) {
 				t.Fatal(err)
 			}
 			if m.Entries != 500 || len(m.Files) != 5 || last.Partitions != 5 || last.Bytes != m.Bytes || m.Completed.IsZero() {
-				t.Errorf("%+v, last %+v", m, last)
+				t.Errorf("manifest = %+v, final progress = %+v; want a completed backup of 500 "+
+					"entries in 5 files", m, last)
 			}
 			b := open(t, fs, "/backups/one")
 			equal(t, contents(t, b), want)
@@ -55,11 +56,11 @@ func TestBackup_HoldsWhatTheClusterHeld(t *testing.T) {
 				}
 			}
 			if expiring != 72 {
-				t.Errorf("%d entries expire", expiring)
+				t.Errorf("%d entries have an expiration time, want 72", expiring)
 			}
 			names, err := fs.List("/backups/one")
 			if err != nil || len(names) != 6 {
-				t.Errorf("the backup has the files %v (%v), want six", names, err)
+				t.Errorf("backup files = %v, %v; want 6 files", names, err)
 			}
 		})
 	}
@@ -82,20 +83,20 @@ func TestBackup_NothingIsOverwritten(t *testing.T) {
 	}
 	for _, resume := range []bool{false, true} {
 		if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{Resume: resume}); !errors.Is(err, backup.ErrComplete) {
-			t.Errorf("a complete one, resume %v: %v", resume, err)
+			t.Errorf("Take over a complete backup with Resume = %v returned %v, want ErrComplete", resume, err)
 		}
 	}
 	if err := fs.MkdirAll("/other/photos"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/other"), backup.Options{Resume: true}); !errors.Is(err, backup.ErrNotEmpty) {
-		t.Errorf("something else: %v", err)
+		t.Errorf("Take into a directory with other files = %v, want ErrNotEmpty", err)
 	}
 	if _, err := backup.Open(backup.Local(fs, "/other")); !errors.Is(err, backup.ErrNoBackup) {
-		t.Errorf("open something else: %v", err)
+		t.Errorf("Open of a directory with other files = %v, want ErrNoBackup", err)
 	}
 	if _, err := backup.Open(backup.Local(fs, "/nowhere")); !errors.Is(err, backup.ErrNoBackup) {
-		t.Errorf("open nothing: %v", err)
+		t.Errorf("Open of a missing directory = %v, want ErrNoBackup", err)
 	}
 }
 
@@ -139,14 +140,14 @@ func TestBackup_InterruptedBackupIsKnownAndResumed(t *testing.T) {
 	fs := vfs.NewMem()
 	interrupt(t, db, fs)
 	if _, err := backup.Open(backup.Local(fs, "/b")); !errors.Is(err, backup.ErrIncomplete) || !strings.Contains(err.Error(), "3 of 6 partitions") {
-		t.Errorf("open: %v", err)
+		t.Errorf("Open = %v, want ErrIncomplete with 3 of 6 partitions", err)
 	}
 	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); !errors.Is(err, backup.ErrIncomplete) {
-		t.Errorf("again: %v", err)
+		t.Errorf("Take without Resume = %v, want ErrIncomplete", err)
 	}
 	execute(t, db, "SET", "late", "1") // after the backup's point in time
 	if asked := resume(t, db, fs); asked != "[3 4 5]" {
-		t.Errorf("it has asked for the partitions %s", asked)
+		t.Errorf("the resumed backup requested partitions %s, want [3 4 5]", asked)
 	}
 	equal(t, contents(t, open(t, fs, "/b")), want)
 }
@@ -163,7 +164,7 @@ func TestBackup_ResumedWithoutASnapshotOfItsMomentTakesANewMoment(t *testing.T) 
 		execute(t, db, "SET", key, "new")
 	}
 	if asked := resume(t, db, fs); asked != "[0 1 2 3 4 5]" {
-		t.Errorf("it has asked for the partitions %s", asked)
+		t.Errorf("the resumed backup requested partitions %s, want all six", asked)
 	}
 	equal(t, contents(t, open(t, fs, "/b")), want)
 }
@@ -178,10 +179,10 @@ func TestBackup_IsResumedFromItsOwnClusterAlone(t *testing.T) {
 		return false, nil
 	}), backup.Local(fs, "/b"), backup.Options{Parallel: 1})
 	if err == nil {
-		t.Fatal("not interrupted")
+		t.Fatal("Take succeeded, want it to be interrupted")
 	}
 	if _, err := backup.Take(t.Context(), serve(t, 2), backup.Local(fs, "/b"), backup.Options{Resume: true}); err == nil || !strings.Contains(err.Error(), "choose another directory") {
-		t.Errorf("resuming with another server returned %v, want a refusal", err)
+		t.Errorf("resuming from another server returned %v, want an error that suggests another directory", err)
 	}
 }
 
@@ -212,7 +213,7 @@ func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	if forgotten.Load() == 0 || busy.Load() == 0 {
-		t.Fatal("nothing happened on the way: the test proves nothing")
+		t.Fatal("not every kind of failure was injected, so the test did not exercise retries")
 	}
 	equal(t, contents(t, open(t, fs, "/b")), want)
 }
@@ -220,8 +221,8 @@ func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 	db := serve(t, 3)
 	for name, answer := range map[string]func(reply *wire.Response) error{
-		"no leader": func(*wire.Response) error { return &client.Error{Status: client.Status(wire.Unavailable)} },
-		"no rights": func(r *wire.Response) error { *r = wire.Response{Status: wire.PermissionDenied}; return nil },
+		"no leader":     func(*wire.Response) error { return &client.Error{Status: client.Status(wire.Unavailable)} },
+		"no permission": func(r *wire.Response) error { *r = wire.Response{Status: wire.PermissionDenied}; return nil },
 		"disk full": func(r *wire.Response) error {
 			*r = wire.Response{Status: wire.Internal, Body: []byte("no space")}
 			return nil
@@ -232,7 +233,7 @@ func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 			*r = wire.Response{Status: wire.OK, Body: piece(7, 3, "abc")}
 			return nil
 		},
-		"too much": func(r *wire.Response) error { *r = wire.Response{Status: wire.OK, Body: piece(7, 0, "")}; return nil },
+		"empty": func(r *wire.Response) error { *r = wire.Response{Status: wire.OK, Body: piece(7, 0, "")}; return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
@@ -244,11 +245,11 @@ func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 				t.Errorf("Take returned %v, want an error that names partition 1", err)
 			}
 			if _, err := backup.Open(backup.Local(fs, "/b")); !errors.Is(err, backup.ErrIncomplete) {
-				t.Errorf("open: %v", err)
+				t.Errorf("Open = %v, want ErrIncomplete", err)
 			}
 			names, err := fs.List("/b")
 			if err != nil || strings.Contains(strings.Join(names, " "), "partition-00001") {
-				t.Errorf("the backup has the files %v (%v), want none of partition 1", names, err)
+				t.Errorf("backup files = %v, %v; want no file for partition 1", names, err)
 			}
 		})
 	}
@@ -275,14 +276,14 @@ func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 			t.Errorf("Take to %s returned %v, want ErrPermission", dir, err)
 		}
 		if _, err := backup.Open(backup.Local(fs, dir)); !errors.Is(err, backup.ErrNoBackup) {
-			t.Errorf("%s: open: %v", dir, err)
+			t.Errorf("Open(%s) = %v, want ErrNoBackup", dir, err)
 		}
 	}
 	if _, err := fs.Stat("/there"); err != nil {
 		t.Error(err)
 	}
 	if _, err := fs.Stat("/new"); err == nil {
-		t.Error("the directory was left behind")
+		t.Error("the failed backup left its new directory behind")
 	}
 }
 
@@ -311,7 +312,7 @@ func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 		}
 		for i, clone := range clones {
 			if _, err := backup.Take(t.Context(), db, backup.Local(clone, "/b"), backup.Options{Resume: true}); err != nil {
-				t.Fatalf("seed %d, crash %d: %v", seed, i, err)
+				t.Fatalf("seed %d, crash %d: Take failed: %v", seed, i, err)
 			}
 		}
 	}
@@ -346,23 +347,23 @@ func TestBackup_PowerCutLeavesACompleteBackupOrNone(t *testing.T) {
 			// An incomplete backup must be resumable. Check a sample of them.
 			if i%5 == 0 {
 				if _, err := backup.Take(t.Context(), db, backup.Local(clone, "/backups/b"), backup.Options{Resume: true}); err != nil {
-					t.Fatalf("seed %d, crash %d: %v", seed, i, err)
+					t.Fatalf("seed %d, crash %d: resuming failed: %v", seed, i, err)
 				}
 				equal(t, contents(t, open(t, clone, "/backups/b")), want)
 			}
 			continue
 		}
 		if err != nil {
-			t.Fatalf("seed %d, crash %d: %v", seed, i, err)
+			t.Fatalf("seed %d, crash %d: Open failed: %v", seed, i, err)
 		}
 		finished++
 		if problems, err := b.Verify(t.Context(), nil); err != nil || len(problems) > 0 {
-			t.Fatalf("seed %d, crash %d: %v %v", seed, i, problems, err)
+			t.Fatalf("seed %d, crash %d: Verify = %v, %v; want no problems", seed, i, problems, err)
 		}
 		equal(t, contents(t, b), want)
 	}
 	if finished < 2 {
-		t.Errorf("%d of %d crashes left a complete backup", finished, len(clones))
+		t.Errorf("%d of %d crashes left a complete backup, want at least 2", finished, len(clones))
 	}
 }
 
@@ -379,7 +380,7 @@ func TestBackup_FullDiskIsSaidAndLeavesNoCompleteBackup(t *testing.T) {
 		t.Errorf("Take on a full disk returned %v, want an error about space", err)
 	}
 	if _, err := backup.Open(backup.Local(disk, "/b")); !errors.Is(err, backup.ErrIncomplete) {
-		t.Errorf("open: %v", err)
+		t.Errorf("Open = %v, want ErrIncomplete", err)
 	}
 }
 
@@ -403,15 +404,15 @@ func TestBackup_DamageIsNamedByFile(t *testing.T) {
 		return info.Size
 	}
 	for name, damage := range map[string]func(fs *vfs.Mem) error{
-		"a bit of the header":   func(fs *vfs.Mem) error { flip(t, fs, victim, 20); return nil },
-		"a bit in the middle":   func(fs *vfs.Mem) error { flip(t, fs, victim, size(fs)/2); return nil },
-		"a bit of the footer":   func(fs *vfs.Mem) error { flip(t, fs, victim, size(fs)-3); return nil },
-		"cut short":             func(fs *vfs.Mem) error { return truncate(fs, victim, size(fs)-1) },
-		"empty":                 func(fs *vfs.Mem) error { return truncate(fs, victim, 0) },
-		"missing":               func(fs *vfs.Mem) error { return fs.Remove(victim) },
-		"another partition":     func(fs *vfs.Mem) error { return replace(fs, victim, fs, "/b/partition-00002.snap") },
-		"of another cluster":    func(fs *vfs.Mem) error { return replace(fs, victim, other, victim) },
-		"bytes behind the file": func(fs *vfs.Mem) error { return truncate(fs, victim, size(fs)+1) },
+		"header bit flip": func(fs *vfs.Mem) error { flip(t, fs, victim, 20); return nil },
+		"middle bit flip": func(fs *vfs.Mem) error { flip(t, fs, victim, size(fs)/2); return nil },
+		"footer bit flip": func(fs *vfs.Mem) error { flip(t, fs, victim, size(fs)-3); return nil },
+		"truncated":       func(fs *vfs.Mem) error { return truncate(fs, victim, size(fs)-1) },
+		"empty":           func(fs *vfs.Mem) error { return truncate(fs, victim, 0) },
+		"missing":         func(fs *vfs.Mem) error { return fs.Remove(victim) },
+		"wrong partition": func(fs *vfs.Mem) error { return replace(fs, victim, fs, "/b/partition-00002.snap") },
+		"wrong cluster":   func(fs *vfs.Mem) error { return replace(fs, victim, other, victim) },
+		"trailing bytes":  func(fs *vfs.Mem) error { return truncate(fs, victim, size(fs)+1) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := taken.CrashClone(nil)
@@ -424,14 +425,14 @@ func TestBackup_DamageIsNamedByFile(t *testing.T) {
 			}
 			problems, err := b.Verify(t.Context(), nil)
 			if err != nil || len(problems) != 1 || !errors.Is(problems[0], backup.ErrDamaged) || !strings.Contains(problems[0].Error(), victim) {
-				t.Errorf("Verify = %v, %v; want one ErrDamaged that names the file", problems, err)
+				t.Errorf("Verify = %v, %v; want one ErrCorrupt that names the file", problems, err)
 			}
 			var last error
 			for _, err := range b.All(t.Context()) {
 				last = err
 			}
-			if last == nil && name != "bytes behind the file" {
-				t.Error("its entries were handed out without an error")
+			if last == nil && name != "trailing bytes" {
+				t.Error("All returned the entries without an error")
 			}
 		})
 	}
@@ -490,21 +491,21 @@ func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
 		from, to string
 		want     error
 	}{
-		"another format":      {"vega-backup", "tar", backup.ErrDamaged},
-		"a newer version":     {`"version": 1`, `"version": 3`, backup.ErrNewer},
-		"no version":          {`"version": 1`, `"version": 0`, backup.ErrDamaged},
-		"no partitions":       {`"partitions": 2`, `"partitions": 0`, backup.ErrDamaged},
-		"too many partitions": {`"partitions": 2`, `"partitions": 3`, backup.ErrDamaged},
-		"a partition twice":   {`"partition": 1,`, `"partition": 0,`, backup.ErrDamaged},
-		"a path":              {`"partition-00001.snap"`, `"../partition-00001.snap"`, backup.ErrDamaged},
-		"no cluster":          {`"cluster_id": "`, `"cluster_id": "x`, backup.ErrDamaged},
-		"no checksum":         {`"sha256": "`, `"sha256": "00`, backup.ErrDamaged},
-		"not JSON":            {`{`, `[`, backup.ErrDamaged},
-		"something behind it": {"\n}\n", "\n}\n{}", backup.ErrDamaged},
+		"another format":        {"vega-backup", "tar", backup.ErrDamaged},
+		"a newer version":       {`"version": 1`, `"version": 3`, backup.ErrNewer},
+		"no version":            {`"version": 1`, `"version": 0`, backup.ErrDamaged},
+		"no partitions":         {`"partitions": 2`, `"partitions": 0`, backup.ErrDamaged},
+		"too many partitions":   {`"partitions": 2`, `"partitions": 3`, backup.ErrDamaged},
+		"a duplicate partition": {`"partition": 1,`, `"partition": 0,`, backup.ErrDamaged},
+		"a path":                {`"partition-00001.snap"`, `"../partition-00001.snap"`, backup.ErrDamaged},
+		"an invalid cluster ID": {`"cluster_id": "`, `"cluster_id": "x`, backup.ErrDamaged},
+		"an invalid checksum":   {`"sha256": "`, `"sha256": "00`, backup.ErrDamaged},
+		"not JSON":              {`{`, `[`, backup.ErrDamaged},
+		"trailing data":         {"\n}\n", "\n}\n{}", backup.ErrDamaged},
 	} {
 		text := strings.Replace(string(good), c.from, c.to, 1)
 		if text == string(good) {
-			t.Fatalf("%s: nothing was replaced", name)
+			t.Fatalf("%s: the manifest does not contain the text to replace", name)
 		}
 		f, err := fs.Create(path)
 		if err != nil {

@@ -41,7 +41,7 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := open(t, fs, "/b").Readable(); err != nil {
-		t.Errorf("byte strings: %v", err)
+		t.Errorf("Readable() on a backup of strings = %v, want nil", err)
 	}
 	f := &m.Files[0]
 	meta, err := snapshot.Load(fs, "/b/"+f.Name, func(snapshot.Meta) (snapshot.Sink, error) {
@@ -78,14 +78,14 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 
 	b := open(t, fs, "/b") // verification still passes
 	if err := b.Readable(); err == nil || !strings.Contains(err.Error(), "type 99") {
-		t.Errorf("readable: %v", err)
+		t.Errorf("Readable() = %v, want an error that mentions type 99", err)
 	}
 	var last error
 	for _, err := range b.All(t.Context()) {
 		last = err
 	}
 	if last == nil || errors.Is(last, backup.ErrDamaged) {
-		t.Errorf("all entries: %v", last)
+		t.Errorf("last error from All() = %v, want an error other than ErrCorrupt", last)
 	}
 }
 
@@ -152,13 +152,13 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 		}
 		do(to, "RESTORE", string(e.Key), strconv.FormatInt(e.ExpireAt, 10), string(e.Value), "ABSTTL")
 		if was, is := do(from, "DUMP", string(e.Key)), do(to, "DUMP", string(e.Key)); was != is {
-			t.Errorf("%s: %.100q, restored as %.100q", e.Key, was, is)
+			t.Errorf("DUMP %s = %.100q in the source but %.100q after the restore", e.Key, was, is)
 		}
 	}
 	if found != 15 {
 		t.Errorf("the backup has %d entries, want 15", found)
 	}
 	if ttl := do(to, "TTL", "list3000"); ttl == ":-1\r\n" {
-		t.Error("a list has lost its expiry")
+		t.Error("the restored list has no expiration time")
 	}
 }

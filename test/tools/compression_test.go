@@ -69,7 +69,7 @@ func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 				c.Do(write...)
 				for command := range strings.SplitSeq(request, "; ") {
 					if reply := c.Do(command); strings.HasPrefix(reply, "-ERR") {
-						t.Fatalf("%s: %s", command, reply)
+						t.Fatalf("%s failed: %s", command, reply)
 					}
 				}
 				if n := decompressions(); n != 0 {
@@ -79,7 +79,8 @@ func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 		}
 		c.Want("+OK", "SET", "{k}", prose(1000))
 		if c.Do("GET {k}") != resptest.Bulk(prose(1000)) || decompressions() != 1 || c.Int("MEMORY USAGE {k}") > 200 {
-			t.Errorf("%d decompressions for a GET of a value that takes %d bytes", decompressions(), c.Int("MEMORY USAGE {k}"))
+			t.Errorf("after one GET: %d decompressions and MEMORY USAGE %d; want the original value, 1 "+
+				"decompression and at most 200 bytes", decompressions(), c.Int("MEMORY USAGE {k}"))
 		}
 	})
 }
@@ -115,7 +116,8 @@ func TestCompression_EditsObeyTheMemoryLimit(t *testing.T) {
 				replies := c.DoAll(request...)
 				for _, node := range nodes {
 					if used := node.Facts().Memory.UsedBytes; used > compressedLimit*5/4 || !strings.Contains(replies, "OOM") {
-						t.Fatalf("%s in a %s: %d bytes are used, and the replies are %.300q", edit, name, used, replies)
+						t.Fatalf("%s in a %s: %d bytes used, replies %.300q; want OOM errors and at most "+
+							"1.25 times the limit", edit, name, used, replies)
 					}
 				}
 			}
@@ -186,7 +188,8 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 			a, b, c := first.Facts().Memory, restarted.Facts().Memory, plain.Facts().Memory
 			differs := func(x, y, percent int64) bool { return max(x-y, y-x)*100 > x*percent }
 			if differs(a.UsedBytes, b.UsedBytes, 2) || differs(a.PlainBytes, c.UsedBytes, 15) {
-				return fmt.Errorf("the nodes use %+v, %+v after a restart, and %+v without compression", a, b, c)
+				return fmt.Errorf("memory use differs too much: %+v on the first node, %+v on the "+
+					"restarted node, %+v without compression", a, b, c)
 			}
 			return nil
 		})
@@ -208,7 +211,7 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 		write("FLUSHALL")
 		past := must(checker.Restored(t.Context(), must(undo.Open(t.Context(), db)), undo.At(beforeFlush)))
 		if got, want := past["string7"], "edit"+prose(20_000)[4:]; !slices.Equal(got, []string{want}) {
-			t.Errorf("undo has restored %.40q, want %.40q", got, want)
+			t.Errorf("undo restored %.40q, want %.40q", got, want)
 		}
 	})
 }

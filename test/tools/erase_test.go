@@ -42,9 +42,9 @@ func filesWithSecret(dir string) (found []string) {
 func rewriteAOF(t *testing.T, node *vegadb.Node) {
 	t.Helper()
 	resptest.Dial(t, node.Addr(), "BGREWRITEAOF").Close()
-	suite.Eventually(t, "the rewrite has ended", func() bool { return !node.Facts().Snapshot.Erasing })
+	suite.Eventually(t, "the rewrite has finished", func() bool { return !node.Facts().Snapshot.Erasing })
 	if s := node.Facts().Snapshot; s.EraseFailed {
-		t.Fatal(s.LastError)
+		t.Fatalf("BGREWRITEAOF failed: %v", s.LastError)
 	}
 }
 
@@ -80,11 +80,11 @@ func TestBGRewriteAOF_ErasesADeletedValueFromEveryFile(t *testing.T) {
 			for _, node := range cluster.Nodes() {
 				dir := node.Settings().DataDir
 				if filesWithSecret(dir) == nil {
-					t.Fatal("the search does not find the value")
+					t.Fatal("the value is not in any file before the rewrite, so the search proves nothing")
 				}
 				rewriteAOF(t, node)
 				if found := filesWithSecret(dir); found != nil {
-					t.Errorf("the value is in %v", found)
+					t.Errorf("after BGREWRITEAOF, the value is still in %v", found)
 				}
 			}
 			for i := range c.nodes {
@@ -92,7 +92,7 @@ func TestBGRewriteAOF_ErasesADeletedValueFromEveryFile(t *testing.T) {
 				must(cluster.Restart(i))
 			}
 			if e, err := connect(t, cluster.Addrs()...).Get(t.Context(), "other"); err != nil {
-				t.Errorf("after a restart: %v, %v", e, err)
+				t.Errorf("Get(other) after a restart = %v, %v; want the value", e, err)
 			}
 		})
 	}
@@ -113,17 +113,17 @@ func TestHistory_ReadersGetNothingOlderThanTheSetting(t *testing.T) {
 
 		for _, at := range start {
 			if page, err := source.Read(t.Context(), at.Partition, at.Index); !errors.Is(err, client.ErrCompacted) {
-				t.Errorf("the feed gets %v, %v", page, err)
+				t.Errorf("change feed Read = %v, %v; want ErrCompacted", page, err)
 			}
 		}
 		for change, err := range watch.Changes(t.Context()) {
 			if !errors.Is(err, client.ErrCompacted) {
-				t.Errorf("a watcher gets %v, %v", change, err)
+				t.Errorf("watcher received %v, %v; want ErrCompacted", change, err)
 			}
 			break
 		}
 		if must(undo.Open(t.Context(), db)).Allows(undo.At(written)) {
-			t.Error("undo may restore the value")
+			t.Error("undo allows a target that is older than the history setting")
 		}
 	})
 }
@@ -141,7 +141,7 @@ func TestUndo_BeginsAtABaseThatIsOlderThanTheSetting(t *testing.T) {
 			past := must(undo.Open(t.Context(), db))
 			state := must(checker.Restored(t.Context(), past, must(past.Events(t.Context()))[0].Before()))
 			if strings.Join(state["other"], "") != "old" {
-				t.Errorf("before the flush: %v", state)
+				t.Errorf("state before the flush = %v, want other = old", state)
 			}
 			rewriteAOF(t, cluster.Nodes()[0])
 		}

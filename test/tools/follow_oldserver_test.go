@@ -226,7 +226,7 @@ func (m *move) follow() {
 	shards := m.shards()
 	running.Go(func() {
 		if err := migration.Run(ctx, shards); err != nil && ctx.Err() == nil {
-			m.Errorf("following has ended: %v", err)
+			m.Errorf("Migration.Run failed: %v", err)
 		}
 	})
 	m.stop = func() {
@@ -263,11 +263,11 @@ func (m *move) expectMissing(texts ...string) {
 	m.Helper()
 	r, err := m.switchOver(false)
 	if !errors.Is(err, follow.ErrMissing) || len(r.Missing) != len(texts) {
-		m.Fatalf("missing: %q, %v", r.Missing, err)
+		m.Fatalf("Switch reported %q as missing, %v; want ErrMissing with one item per expected text", r.Missing, err)
 	}
 	for _, text := range texts {
 		if !strings.Contains(fmt.Sprint(r.Missing), text) {
-			m.Errorf("%s is not among %q", text, r.Missing)
+			m.Errorf("want %s among the missing items %q", text, r.Missing)
 		}
 	}
 }
@@ -315,7 +315,7 @@ func (r *rig) expect(pairs ...string) {
 	r.Helper()
 	for pair := range slices.Chunk(pairs, 2) {
 		if got, err := r.conn.Do(strings.Fields(pair[0])...); err != nil || got.Describe() != pair[1] {
-			r.Fatalf("%s: %s, %v; not %s", pair[0], got.Describe(), err, pair[1])
+			r.Fatalf("%s = %s, %v; want %s", pair[0], got.Describe(), err, pair[1])
 		}
 	}
 }

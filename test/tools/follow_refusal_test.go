@@ -78,7 +78,8 @@ func TestFollow_EndsAtARefusalUnlessItCanPass(t *testing.T) {
 	} {
 		old.answerWith(c.command, c.reply)
 		if text, retries := followUntilRetry(old, vega); retries != c.retries || !strings.Contains(text, c.want) {
-			t.Errorf("%q: %s (tries again: %v)", c.reply, text, retries)
+			t.Errorf("source reply %q: got %s (retry: %v), want %q (retry: %v)",
+				c.reply, text, retries, c.want, c.retries)
 		}
 		old.mu.Lock()
 		clear(old.replies)
@@ -92,7 +93,7 @@ func TestFollow_EndsIfItMayNotFetchAKey(t *testing.T) {
 	old.answerWith("PSYNC", snapshotReply("REDIS0004\xff")+encode([]string{"SORT l STORE l"}))
 	old.answerWith("DUMP l", "-NOPERM no permissions to run 'dump'\r\n")
 	if text, retries := followUntilRetry(old, startVega(t)); retries || !strings.Contains(text, "NOPERM") {
-		t.Errorf("%s (tries again: %v)", text, retries)
+		t.Errorf("got %s (retry: %v), want a permanent NOPERM error", text, retries)
 	}
 }
 

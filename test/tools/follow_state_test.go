@@ -24,16 +24,16 @@ func TestFollower_LeavesVegaDBAloneAfterTheSwitchOver(t *testing.T) {
 	defer db.Close()
 	shards := []follow.Shard{{Server: source}}
 	if started, err := follow.Started(t.Context(), shards, target); started || err != nil {
-		t.Errorf("an empty VegaDB: %v, %v", started, err)
+		t.Errorf("Started on an empty VegaDB = %v, %v; want false, nil", started, err)
 	}
 	if _, err := db.Put(t.Context(), follow.StateKey(&source), []byte("switched")); err != nil {
 		t.Fatal(err)
 	}
 	if started, err := follow.Started(t.Context(), shards, target); !started || err == nil {
-		t.Errorf("after the switch-over: %v, %v", started, err)
+		t.Errorf("Started after the switchover = %v, %v; want true and an error", started, err)
 	}
 	f := follow.New(follow.Options{Source: source, Target: target, Client: db, Replace: true, Tell: t.Logf})
 	if err := f.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "switch-over") {
-		t.Errorf("following again: %v", err)
+		t.Errorf("Run after the switchover = %v, want an error that mentions the switchover", err)
 	}
 }

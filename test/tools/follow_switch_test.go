@@ -34,7 +34,7 @@ func TestSwitch_NamesMissingKeysUntilTheyAreGone(t *testing.T) {
 	m.expectMissing(`"early"`, `"late"`, `"copied"`)
 	m.expect("EXISTS late", ":0")
 	if demanded := old.setting("min-replicas-to-write"); demanded != "0" {
-		t.Errorf("after a refusal, the old server demands %s replicas", demanded)
+		t.Errorf("after a failed switchover, min-replicas-to-write on the source = %s, want 0", demanded)
 	}
 
 	m.stop()
@@ -74,7 +74,7 @@ func TestSwitch_CountsOmissionsThatTheStateCannotName(t *testing.T) {
 	r, err := startMove(t, old.Server, smallValues).switchOver(false)
 	if n := len(r.Missing); !errors.Is(err, follow.ErrMissing) || r.Missing[n-1].Reason != fmt.Sprint(50-(n-1),
 		" more, which follow has printed") {
-		t.Errorf("the switch reported %q, %v; want ErrMissing and the number of further keys", r.Missing, err)
+		t.Errorf("Switch reported %q, %v; want ErrMissing, ending with the number of unlisted keys", r.Missing, err)
 	}
 }
 
@@ -113,17 +113,17 @@ func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 
 	replica.answerWith("INFO replication", resptest.Bulk(role+"another\r\n"))
 	if _, err := m.switchOver(true); err == nil || !strings.Contains(err.Error(), "has other data") {
-		t.Errorf("with a stranger at the primary's address: %v", err)
+		t.Errorf("Switch with a different server at the primary's address = %v, want an error about its data", err)
 	}
 	replica.answerWith("INFO replication", resptest.Bulk(role+"history\r\n"))
 	r, err := m.switchOver(false)
 	m.must(err)
 	const undo = "[[min-replicas-max-lag 0] [min-replicas-to-write 1]]"
 	if f := r.Fences[0]; f.Address != primary.Address || fmt.Sprint(f.Undo) != undo || !f.Replicas {
-		t.Errorf("the fence is %+v, want one at the primary that undoes both settings", f)
+		t.Errorf("fence = %+v, want a fence on the primary whose undo restores both settings", f)
 	}
 	if primary.setting("min-replicas-to-write") != "1000000" || primary.setting("min-replicas-max-lag") == "0" {
-		t.Error("the primary accepts writes")
+		t.Error("the primary was not fenced and still accepts writes")
 	}
 }
 
@@ -135,11 +135,11 @@ func TestSwitch_IsRefusedWithoutAFence(t *testing.T) {
 	for _, reply := range []string{"-ERR unknown command\r\n", "+OK\r\n"} {
 		old.answerWith("CONFIG SET", reply)
 		if _, err := m.switchOver(false); !errors.Is(err, follow.ErrNoFence) {
-			t.Errorf("after %q: %v", reply, err)
+			t.Errorf("Switch when CONFIG SET returns %q = %v, want ErrNoFence", reply, err)
 		}
 	}
 	if r, err := m.switchOver(true); err != nil || r.Fences[0].Err == nil {
-		t.Errorf("with force: %+v, %v", r, err)
+		t.Errorf("forced Switch = %+v, %v; want success with the fence's error in the result", r, err)
 	}
 }
 
@@ -269,12 +269,12 @@ func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 		"ZCARD i", ":1", "XADD t IDMP p i * f v", `$"9000000000000-1"`, "XADD t IDMPAUTO p * f v", `$"9000000000000-2"`)
 	times, err := r.conn.Do(strings.Fields("HPEXPIRETIME h FIELDS 2 lasting expiring")...)
 	if err != nil || times.Elements[0].N != -1 || times.Elements[1].N != future {
-		t.Errorf("the fields expire at %s, %v", times.Describe(), err)
+		t.Errorf("HPEXPIRETIME = %s, %v; want an expiration time only for the second field", times.Describe(), err)
 	}
 	pending, err := r.conn.Do(strings.Fields("XPENDING s g - + 9")...)
 	if err != nil || len(pending.Elements) != 1 || len(pending.Elements[0].Elements[1].Bulk) != 0 ||
 		pending.Elements[0].Elements[2].N != -1 || pending.Elements[0].Elements[3].N != 2 {
-		t.Errorf("pending: %s, %v", pending.Describe(), err)
+		t.Errorf("XPENDING = %s, %v; want one unowned entry with a delivery count of 2", pending.Describe(), err)
 	}
 }
 

@@ -28,7 +28,7 @@ import (
 // release.
 const releasedFiles = "testdata/releases"
 
-var recordFormats = flag.Bool("record-formats", false, "record the files of this version in "+releasedFiles)
+var recordFormats = flag.Bool("record-formats", false, "record this version's files in "+releasedFiles)
 
 // releasedValues are written twice, once before a snapshot and once after it, so that both the
 // snapshot and the log contain them. KEY is replaced by the key.
@@ -71,7 +71,7 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 				test(w, dir)
 				w.expectReleasedValues()
 				if filepath.Base(release) != "0.1.0.zip" { // 0.1.0 did not support search
-					expectIndexes(t, w.db, "in the files of the release", "[released]")
+					expectIndexes(t, w.db, "in the release's files", "[released]")
 				}
 			})
 		}
@@ -101,27 +101,27 @@ func (w *world) expectReleasedValues() {
 		for _, v := range releasedValues {
 			reply := w.do(strings.Fields(strings.ReplaceAll(v.read, "KEY", prefix+v.key))...)
 			if got := strings.Join(strings.Fields(reply), " "); got != v.reply {
-				w.Errorf("%s%s: %q, want %q", prefix, v.key, got, v.reply)
+				w.Errorf("reading %s%s returned %q, want %q", prefix, v.key, got, v.reply)
 			}
 		}
 		if got := w.do("LINDEX", prefix+"large", "39"); got != "$1002\r\n"+strings.Repeat("x", 1000)+"40\r\n" {
-			w.Errorf("%slarge: %q", prefix, got)
+			w.Errorf("last element of %slarge = %q, want 1000 x's followed by 40", prefix, got)
 		}
 	}
 	got := w.do("MGET", "a", "b", "flushed") + w.do("FCALL", "hello", "0")
 	if want := "*3\r\n$4\r\nlog:\r\n$4\r\nlog:\r\n$-1\r\n$5\r\nworld\r\n"; got != want {
-		w.Errorf("%q, want %q", got, want)
+		w.Errorf("MGET and FCALL returned %q, want %q", got, want)
 	}
 }
 
 // expectReleasedNode checks the users and the change log, which exist only in a data directory.
 func (w *world) expectReleasedNode(address string) {
 	if _, err := dial(w.T, address).Do("AUTH", "shop", "password"); err != nil {
-		w.Errorf("the user cannot log in: %v", err)
+		w.Errorf("AUTH as the recorded user failed: %v", err)
 	}
 	events := must(must(undo.Open(w.Context(), w.db)).Events(w.Context()))
 	if len(events) != 1 || events[0].Command != "FLUSHALL" {
-		w.Errorf("the change log has the events %+v", events)
+		w.Errorf("change log events = %+v, want one FLUSHALL", events)
 	}
 }
 

@@ -98,7 +98,8 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 					break
 				}
 				if time.Since(began) > 30*time.Second {
-					t.Fatalf("after FLUSHDB of %s: %d keys: %+v, %v", db, r.Keys, r.Differences, err)
+					t.Fatalf("30s after FLUSHDB in database %s: Compare found %d keys and the differences "+
+						"%+v, %v; want no differences", db, r.Keys, r.Differences, err)
 				}
 			}
 		}
@@ -151,7 +152,8 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		must(err)
 		must(conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond)))
 		if _, err := in.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatalf("%d bytes behind the mark, %v", in.Buffered(), err)
+			t.Fatalf("received %d bytes after the snapshot's end mark (error: %v), want none before the ACK",
+				in.Buffered(), err)
 		}
 		_, err = fmt.Fprint(conn, "REPLCONF ACK 0\r\n")
 		must(err)
@@ -165,7 +167,7 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		must(conn.(interface{ CloseWrite() error }).CloseWrite())
 		for _, want := range []string{"now it follows", `left out: the search index "late" of database 0`, "has disconnected"} {
 			if got := <-told; !strings.HasSuffix(got, want) {
-				t.Errorf("told %q, want %q", got, want)
+				t.Errorf("message = %q, want one that ends with %q", got, want)
 			}
 		}
 	})
@@ -191,7 +193,7 @@ func TestLead_EndsIfItsUserMayNotReadTheKeys(t *testing.T) {
 		})
 		err = lead.Serve(ctx, l, lead.Options{Client: db, Tell: t.Logf})
 		if !errors.Is(err, client.ErrPermission) {
-			t.Errorf("the error is %v", err)
+			t.Errorf("Serve() = %v, want ErrPermission", err)
 		}
 	})
 }

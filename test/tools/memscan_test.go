@@ -58,16 +58,16 @@ func TestMemoryScan_ExplainsTheMemoryOfAFullNode(t *testing.T) {
 		r := finishScan(t.Context(), startScan(db))
 		data := must(memscan.Nodes(t.Context(), db))[0].Resident.Data
 		if !r.Complete || r.Keys != scannedKeys+2 || r.WithExpiry.Keys != 1 || r.Bytes < data*9/10 || r.Bytes > data*11/10 {
-			t.Fatalf("got %+v, want all keys with about %d bytes", r, data)
+			t.Fatalf("report = %+v, want all keys and about %d bytes", r, data)
 		}
 		if k := r.Biggest[0]; k.Text != "big" || k.Database != 3 || k.Type != "hash" || k.Bytes != r.Types[0].Bytes {
 			t.Errorf("the biggest key is %+v, want the hash in database 3", k)
 		}
 		if k := r.Biggest[1]; !k.Truncated || k.Binary == nil {
-			t.Errorf("the second key is %+v, want a truncated binary name", k)
+			t.Errorf("the second biggest key is %+v, want a truncated binary name", k)
 		}
 		if p := r.Databases[1].Prefixes[1].Prefixes; len(p) != 3 || p[0].Keys != scannedKeys/3 || p[0].AtLeast {
-			t.Errorf("below shop: are %+v, want three exact thirds", p)
+			t.Errorf("prefixes under shop: = %+v, want three with exactly a third of the keys each", p)
 		}
 	})
 }
@@ -86,7 +86,7 @@ func TestMemoryScan_CountsEachKeyOnceDuringSplitsAndFailovers(t *testing.T) {
 					db = connect(t, inprocess.StartRouter(t, addrs).Addr())
 				}
 				if nodes := must(memscan.Nodes(ctx, db)); len(nodes) != 4 {
-					t.Errorf("Nodes() = %+v, want four", nodes)
+					t.Errorf("Nodes() = %+v, want 4 nodes", nodes)
 				}
 				scan := startScan(db)
 				advance := func(to float64) {
@@ -107,14 +107,14 @@ func TestMemoryScan_CountsEachKeyOnceDuringSplitsAndFailovers(t *testing.T) {
 				split(t, admin, 0) // a partition that has already been scanned
 				stopLeader()
 				if r := finishScan(ctx, scan); !r.Complete || r.Keys != scannedKeys {
-					t.Fatalf("got %+v, want all %d keys", r, scannedKeys)
+					t.Fatalf("report = %+v, want all %d keys", r, scannedKeys)
 				}
 
 				scan = startScan(db)
 				advance(0.7)
 				stopLeader() // partition 1 loses its majority
 				if r := finishScan(ctx, scan); r.Complete || r.Scanned != 0.5 || !strings.Contains(r.Problem, "partition 1") {
-					t.Errorf("got %+v, want half of a report, which names partition 1", r)
+					t.Errorf("report = %+v, want it to be half complete with a problem that names partition 1", r)
 				}
 			})
 		})
@@ -134,13 +134,13 @@ func TestMemoryScan_CountsOnlyWhatTheUserMayRead(t *testing.T) {
 				return inprocess.Open(t, client.Options{Addresses: []string{addr}, Username: user, Password: "secret"})
 			}
 			if r := finishScan(t.Context(), startScan(as("ann"))); r.Keys != scannedKeys/3 || len(r.Databases) != 1 {
-				t.Errorf("ann got %+v, want only shop:1: of database 0", r)
+				t.Errorf("report for ann = %+v, want only shop:1: in database 0", r)
 			}
 			if nodes, err := memscan.Nodes(t.Context(), as("ann")); !errors.Is(err, client.ErrPermission) {
-				t.Errorf("without INFO, Nodes() = %v, %v, want a refusal", nodes, err)
+				t.Errorf("without permission for INFO, Nodes() = %v, %v; want ErrPermission", nodes, err)
 			}
 			if scan := startScan(as("bob")); scan.Next(t.Context()) || !errors.Is(scan.Err(), client.ErrPermission) {
-				t.Errorf("without MEMORY USAGE, the error is %v, want a refusal", scan.Err())
+				t.Errorf("without permission for MEMORY USAGE, Err() = %v, want ErrPermission", scan.Err())
 			}
 		}
 	})

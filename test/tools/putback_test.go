@@ -69,7 +69,7 @@ func fillExtremes(t *testing.T, db *client.Client) {
 	for i, typ := range types.Table().Types() {
 		lua, ok := extremes[typ.Name]
 		if !ok {
-			t.Fatalf("extremes lacks the type %s", typ.Name)
+			t.Fatalf("extremes has no entry for type %s", typ.Name)
 		}
 		script := fmt.Sprintf(`local call, k, n = redis.call, KEYS[1], tonumber(ARGV[1])
 			local big = string.format('%%02d', n) .. string.rep('v', %d) %s
@@ -146,7 +146,7 @@ func TestStage_ValueAppearsAtOneMomentAfterAFailoverAndASplit(t *testing.T) {
 			func() {
 				for e, err := range backUp(t, db).All(t.Context()) {
 					if err != nil || string(e.Key) != "jobs" {
-						t.Errorf("a backup has %q: %v", e.Key, err)
+						t.Errorf("the backup contains %q (error: %v), want only the key jobs", e.Key, err)
 					}
 				}
 			},
@@ -166,7 +166,8 @@ func TestStage_ValueAppearsAtOneMomentAfterAFailoverAndASplit(t *testing.T) {
 				keys += must(1, err)
 			}
 			if n, all := run(t, db, words("LLEN", "jobs")), must(db.Count(t.Context())); n != int64(1) || all != 1 || keys != 1 {
-				t.Errorf("before the last step: %v elements, %d keys counted, %d listed", n, all, keys)
+				t.Errorf("before the install: LLEN = %v, %d keys counted, %d keys listed; want 1 of each",
+					n, all, keys)
 			}
 			if len(between) > 0 {
 				between[0]()
@@ -177,7 +178,7 @@ func TestStage_ValueAppearsAtOneMomentAfterAFailoverAndASplit(t *testing.T) {
 		expiry := time.Now().Add(time.Hour).UnixMilli()
 		must(0, send(t.Context(), db, loader.InstallCommand(key, sum, expiry, false)))
 		if n, at := run(t, db, words("LLEN", "jobs")), run(t, db, words("PEXPIRETIME", "jobs")); n != int64(1200) || at != expiry {
-			t.Errorf("%v elements, which expire at %v", n, at)
+			t.Errorf("after the install: LLEN = %v, PEXPIRETIME = %v; want 1200 and %d", n, at, expiry)
 		}
 	})
 }
@@ -200,10 +201,11 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 			return send(t.Context(), n.db, args)
 		})
 		if err != gone || n.Facts().Memory.UsedBytes < 400_000 {
-			t.Fatalf("%v with %d bytes", err, n.Facts().Memory.UsedBytes)
+			t.Fatalf("Stage returned %v with %d bytes in use, want the injected error and at least 400,000 bytes",
+				err, n.Facts().Memory.UsedBytes)
 		}
 		if counted, saved := n.Facts().Node.Keys, backUp(t, n.db).Entries; counted != 0 || saved != 0 {
-			t.Errorf("the node counts %d keys, and a backup %d", counted, saved)
+			t.Errorf("the node counts %d keys and a backup contains %d, want 0 for both", counted, saved)
 		}
 		value, buffer := database.StagingKeys(key)
 		for _, hidden := range []string{string(value), string(buffer)} {
@@ -211,19 +213,20 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 			_, written := n.db.Put(t.Context(), hidden, nil)
 			_, wrapped := n.db.Do(t.Context(), "VEGA", "EXEC", 1, "k", "*", 2, "TYPE", hidden)
 			if !errors.Is(read, client.ErrInvalidArgument) || !errors.Is(written, client.ErrInvalidArgument) || wrapped == nil {
-				t.Errorf("a client has reached %q: %v, %v, %v", hidden, read, written, wrapped)
+				t.Errorf("accessing the staging key %q returned %v, %v, %v; want three errors",
+					hidden, read, written, wrapped)
 			}
 		}
 		conn := dial(t, n.Addr())
 		must(conn.Do("ACL", "SETUSER", "writer", "on", "nopass", "~*", "+@write"))
 		must(conn.Do("AUTH", "writer", "password"))
 		if _, err := conn.Do("VEGA", "STAGE", "k", "0", ""); !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
-			t.Errorf("a chunk of a user who is no administrator: %v", err)
+			t.Errorf("VEGA STAGE as a non-administrator = %v, want NOPERM", err)
 		}
 		time.Sleep(command.StagingLifetime)
 		suite.Eventually(t, "the memory is free", func() bool { return n.Facts().Memory.UsedBytes < 100_000 })
 		if err := send(t.Context(), n.db, next); !strings.HasPrefix(fmt.Sprint(err), "-TRYAGAIN") {
-			t.Errorf("a late chunk: %v", err)
+			t.Errorf("sending a chunk after the staging key expired = %v, want TRYAGAIN", err)
 		}
 	})
 }
@@ -240,12 +243,13 @@ func TestPutBack_FillsMostOfTheMemoryWithOneValueOrKeepsTheOldOne(t *testing.T) 
 			}
 			run(t, db, words("RPUSH", "jobs", "old"))
 			if err := store(6000); err == nil || run(t, db, words("LLEN", "jobs")) != int64(1) {
-				t.Errorf("%s: a value above the limit has replaced the old one: %v", policy, err)
+				t.Errorf("%s: storing a value above the memory limit returned %v, want an error and the "+
+					"old value intact", policy, err)
 			}
 			// The second value does not fit in memory alongside the first.
 			for _, elements := range []int{2800, 2801} {
 				if err := store(elements); err != nil || run(t, db, words("LLEN", "jobs")) != int64(elements) {
-					t.Errorf("%s, %d elements: %v", policy, elements, err)
+					t.Errorf("%s: the list of %d elements was not stored (error: %v)", policy, elements, err)
 				}
 			}
 		}
@@ -268,7 +272,7 @@ func TestUndo_CountsNoErrorsWhenItSucceeds(t *testing.T) {
 		for _, n := range cluster.Nodes() {
 			for _, c := range n.Facts().Commands {
 				if strings.Contains(c.Name, "HISTORY") && c.Errors > 0 {
-					t.Errorf("the command has the statistics %+v, want no errors", c)
+					t.Errorf("command statistics = %+v, want no errors", c)
 				}
 			}
 		}
@@ -292,10 +296,10 @@ func TestLoad_UserWhoIsNoAdministratorStoresWhatFitsIntoOneRequest(t *testing.T)
 			return errors.Join(err, failed)
 		}
 		if err := store(func(c *vegadb.Config) { c.MaxValueBytes = 32 << 20 }, 17_000); err != nil {
-			t.Errorf("a list of 17 MB: %v", err)
+			t.Errorf("storing a 17 MB list failed: %v", err)
 		}
 		if err := store(tightLimits, 2000); !strings.Contains(fmt.Sprint(err), "only an administrator") {
-			t.Errorf("a list above the limit: %v", err)
+			t.Errorf("storing a list above the size limit = %v, want an error that asks for an administrator", err)
 		}
 	})
 }
@@ -325,7 +329,7 @@ func TestLoad_DoesNotCallItsOwnWritesPresentWhenItRepeatsABatch(t *testing.T) {
 			OnPresent: func(key []byte) { present = append(present, string(key)) },
 		}, new(loader.Progress)))
 		if fmt.Sprint(present) != "[kept]" {
-			t.Errorf("present: %q", present)
+			t.Errorf("keys reported as present = %q, want only kept", present)
 		}
 	})
 }

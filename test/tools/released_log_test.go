@@ -40,7 +40,7 @@ import (
 // The recording sends the server the conformance cases of all types, valid or not, followed by
 // moreWrites. After each write it copies the affected keys to another database, so that the final
 // data shows the result of every individual write.
-var recordLog = flag.String("record-log", "", "path of the released vega-server whose log is to be recorded")
+var recordLog = flag.String("record-log", "", "path to the released vega-server whose log should be recorded")
 
 // moreWrites lists writes that the conformance cases do not cover. Add any request here that a
 // later release handles differently.
@@ -87,7 +87,7 @@ func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
 			must(0, json.Unmarshal(must(fs.ReadFile(files, "recorded.json")), &want))
 			for _, s := range loggedWrites() {
 				if s.Introduced <= v && !slices.Contains(want.Commands, s.FullName()) {
-					t.Errorf("the log lacks %s", s.FullName())
+					t.Errorf("the recorded log does not contain %s", s.FullName())
 				}
 			}
 
@@ -112,13 +112,13 @@ func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
 				replayed, found := got[k.name()]
 				same := found && types.Table().Equal(must(rdb.Restore(k.Dump)), must(rdb.Restore(replayed.Dump)))
 				if !same || replayed.ExpireAt != k.ExpireAt {
-					t.Errorf("%s is %q and expires at %d, want %q and %d",
+					t.Errorf("after the replay, %s = %q with expiration time %d, want %q and %d",
 						k.name(), replayed.Dump, replayed.ExpireAt, k.Dump, k.ExpireAt)
 				}
 				delete(got, k.name())
 			}
 			for name := range got {
-				t.Errorf("%s exists only after the replay", name)
+				t.Errorf("%s exists after the replay but did not exist in the release", name)
 			}
 		})
 	}

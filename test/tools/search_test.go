@@ -28,7 +28,7 @@ func createIndex(name string) []any { return words("FT.CREATE", name, "SCHEMA", 
 func expectIndexes(t *testing.T, db *client.Client, when, want string) {
 	t.Helper()
 	if got := fmt.Sprintf("%s", run(t, db, words("FT._LIST"))); got != want {
-		t.Errorf("%s, the indexes are %s, want %s", when, got, want)
+		t.Errorf("%s: indexes = %s, want %s", when, got, want)
 	}
 }
 
@@ -44,7 +44,8 @@ func TestIndexes_SurviveABackupAnArchiveAndAStandby(t *testing.T) {
 		f := startFollower(t, &standby.Follower{Source: w.db, Target: target})
 		f.await()
 		if keys := f.Status().Keys; keys != 0 {
-			t.Errorf("the standby reports %d copied keys, want 0: the definitions are no key", keys)
+			t.Errorf("the standby reports %d copied keys, want 0 because index definitions do "+
+				"not count as a key", keys)
 		}
 		run(t, w.db, createIndex("late"))
 		f.awaitEqual()
@@ -53,7 +54,8 @@ func TestIndexes_SurviveABackupAnArchiveAndAStandby(t *testing.T) {
 
 		dir := t.TempDir()
 		if m := must(backup.Take(t.Context(), w.db, backup.Local(vfs.OS(), dir), backup.Options{})); m.Entries != 0 {
-			t.Errorf("the backup reports %d entries, want 0: the definitions are no key", m.Entries)
+			t.Errorf("the backup reports %d entries, want 0 because index definitions do "+
+				"not count as a key", m.Entries)
 		}
 		_, restored := start(t, 1, 1, func(c *vegadb.Config) { c.Import = dir })
 		expectIndexes(t, restored, "after the import of a backup", "[early late]")
@@ -86,7 +88,7 @@ func TestIndexes_ReturnWithTheUndoOfAFlush(t *testing.T) {
 				o := putback.Options{Mode: putback.Mode(mode), Now: time.Now}
 				counts := must(putback.Put(t.Context(), n.db, open(t, fs, "/b"), o)).Total()
 				if counts.Missing+counts.Gone != 0 {
-					t.Errorf("the undo counts %+v, want no keys", counts)
+					t.Errorf("undo counts = %+v, want no keys", counts)
 				}
 				expectIndexes(t, n.db, fmt.Sprintf("after %v and an undo in mode %d", flush, mode), want)
 			}
@@ -106,7 +108,7 @@ func TestIndexes_SurviveTheRestoreOfAnOrdinaryKeyOfTheirName(t *testing.T) {
 		must(putback.Put(t.Context(), n.db, open(t, fs, "/b"), putback.Options{Mode: putback.Overwrite, Now: time.Now}))
 		expectIndexes(t, n.db, "after the restore", "[new]")
 		if got := must(n.db.Get(t.Context(), database.IndexTag)); string(got) != "mine" {
-			t.Errorf("the restored key has the value %q, want mine", got)
+			t.Errorf(`restored value = %q, want "mine"`, got)
 		}
 	})
 }
@@ -126,7 +128,7 @@ func TestIndexes_AreNoKeysInTheChangeFeedOrADump(t *testing.T) {
 		var dump bytes.Buffer
 		must(0, backup.WriteRDB(t.Context(), n.db, &dump, true))
 		if bytes.Contains(dump.Bytes(), []byte(database.IndexKeyName)) {
-			t.Errorf("the dump has the definitions as a key: %q", dump.Bytes())
+			t.Errorf("the dump contains the index definitions as a key: %q", dump.Bytes())
 		}
 		file := filepath.Join(t.TempDir(), "dump.rdb")
 		must(0, os.WriteFile(file, dump.Bytes(), 0o600))

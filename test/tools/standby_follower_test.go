@@ -72,7 +72,7 @@ func TestFollower_RepeatsEveryCommandInOtherPartitions(t *testing.T) {
 		}
 		f.awaitEqual()
 		if n := f.Status().Transactions; n < 800 {
-			t.Errorf("only %d writes", n)
+			t.Errorf("the follower applied only %d transactions, want at least 800", n)
 		}
 		f.stop()
 
@@ -148,10 +148,10 @@ func TestFollower_AppliesEachWriteOnceThroughRestartsAndBesideAnother(t *testing
 		f = startFollower(t, &standby.Follower{Source: source, Target: target})
 		f.awaitEqual()
 		if s := f.Status(); s.Keys != 0 {
-			t.Errorf("it has copied again: %+v", s)
+			t.Errorf("the restarted follower made a new initial copy: %+v", s)
 		}
 		if _, err := target.Do(t.Context(), "SET", "k", "v"); !errors.Is(err, client.ErrReadOnly) {
-			t.Errorf("a write after the restart: %v", err)
+			t.Errorf("SET on the restarted standby = %v, want ErrReadOnly", err)
 		}
 	})
 }
@@ -179,7 +179,7 @@ func TestFollower_KeepsAKeyWhoseExpiryWasChangedInTime(t *testing.T) {
 			}
 			suite.EventuallySucceeds(t, func() error {
 				if n, err := target.Do(t.Context(), "EVAL", "return redis.call('EXISTS', unpack(KEYS))", 3, "a", "b", "gone"); n != int64(0) {
-					return fmt.Errorf("the standby shows %v expired keys: %v", n, err)
+					return fmt.Errorf("%v expired keys are still visible on the standby (error: %v)", n, err)
 				}
 				return nil
 			})
@@ -200,7 +200,7 @@ func TestFollower_WaitsAtTheMemoryLimitAndEvictsNothing(t *testing.T) {
 		}
 		suite.EventuallySucceeds(t, func() error {
 			if to.Nodes()[0].Facts().Memory.RefusedWrites == 0 {
-				return errors.New("the standby refuses no write")
+				return errors.New("the standby has not rejected any writes yet")
 			}
 			return nil
 		})
@@ -266,7 +266,7 @@ func TestUndo_RefusesATimeOfAStandbyThatHasLaterWrites(t *testing.T) {
 		// On a very slow machine the write may be more than 15 s after the target, in which case no
 		// error is expected.
 		if !strings.Contains(fmt.Sprint(err), "change log of a standby") && time.Since(before) < 10*time.Second {
-			t.Errorf("got %v", err)
+			t.Errorf("undo on the standby returned %v, want an error about a standby's change log", err)
 		}
 	})
 }
@@ -309,7 +309,7 @@ func TestFollower_NoticesThatItsSourceHasGoneBack(t *testing.T) {
 				f = startFollower(t, &standby.Follower{Source: source.db, Target: target})
 			}
 			if err := f.result(); !errors.Is(err, standby.ErrNeedsCopy) || !strings.Contains(err.Error(), "has lost") {
-				t.Errorf("got %v", err)
+				t.Errorf("Run() = %v, want ErrNeedsCopy because the source lost writes", err)
 			}
 		}
 	})
@@ -328,7 +328,7 @@ func TestFollower_RefusesWhatWouldLoseData(t *testing.T) {
 			t.Helper()
 			err := startFollower(t, &standby.Follower{Source: from, Target: to, Replace: replace}).result()
 			if err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("got %v, want %q", err, want)
+				t.Errorf("Run() = %v, want an error that contains %q", err, want)
 			}
 		}
 		refuses(source, target, false, standby.ErrNotEmpty.Error())
@@ -350,7 +350,7 @@ func TestFollower_RefusesWhatWouldLoseData(t *testing.T) {
 		run(t, source, words("SET", "later", 1))
 		refuses(source, target, false, standby.ErrNeedsCopy.Error())
 		if got := run(t, target, words("MGET", "k", "later")); fmt.Sprint(got) != "[source <nil>]" {
-			t.Errorf("the standby has %v", got)
+			t.Errorf("MGET k later on the standby = %v, want [source <nil>]", got)
 		}
 	})
 }

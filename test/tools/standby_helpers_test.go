@@ -121,7 +121,7 @@ func (f *following) result() error {
 	select {
 	case <-f.ended:
 	case <-time.After(waitLimit):
-		f.t.Fatal("the follower does not end")
+		f.t.Fatal("timed out waiting for the follower to exit")
 	}
 	return f.err
 }
@@ -133,7 +133,7 @@ func (f *following) await() {
 	suite.EventuallySucceeds(f.t, func() error {
 		select {
 		case <-f.ended:
-			f.t.Fatalf("the follower has ended: %v", f.err)
+			f.t.Fatalf("the follower exited unexpectedly: %v", f.err)
 		default:
 		}
 		if s := f.Status(); s.Complete.Before(goal) {
@@ -181,12 +181,12 @@ func difference(ctx context.Context, source, target *client.Client) error {
 	}
 	for key, want := range all[0] {
 		if got, ok := all[1][key]; !ok || !got.equal(want) {
-			return fmt.Errorf("%q is %.200q, want %.200q", key, fmt.Sprint(got), fmt.Sprint(want))
+			return fmt.Errorf("key %q = %.200q on the target, want %.200q", key, fmt.Sprint(got), fmt.Sprint(want))
 		}
 		delete(all[1], key)
 	}
 	for key := range all[1] {
-		return fmt.Errorf("only the standby has %q", key)
+		return fmt.Errorf("key %q exists only on the standby", key)
 	}
 	return nil
 }

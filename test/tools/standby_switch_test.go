@@ -71,10 +71,10 @@ func TestStandby_RefusesEveryWriteAndAnswersEveryRead(t *testing.T) {
 				expect(n.Addr(), "READONLY", []string{"FLUSHDB"})
 			}
 			if _, err := target.Put(t.Context(), "a", nil); !errors.Is(err, client.ErrReadOnly) {
-				t.Errorf("a native write: %v", err)
+				t.Errorf("native Put on the standby = %v, want ErrReadOnly", err)
 			}
 			if got := run(t, target, words("EVAL", both, 2, "a", "b")); got != "12" {
-				t.Errorf("a native script has read %v", got)
+				t.Errorf("native EVAL on the standby = %v, want 12", got)
 			}
 			f.awaitEqual()
 		}
@@ -95,13 +95,13 @@ func TestStandby_ReleasesTheClientsThatWaitedBefore(t *testing.T) {
 			}()
 			suite.EventuallySucceeds(t, func() error {
 				if v, err := asking.Do("INFO", "clients"); !strings.Contains(string(v.Bulk), "blocked_clients:1") {
-					return fmt.Errorf("nobody waits: %v", err)
+					return fmt.Errorf("no client is blocked yet (error: %v)", err)
 				}
 				_, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`))
 				return err
 			})
 			if err := <-reply; !strings.HasPrefix(fmt.Sprint(err), "READONLY") {
-				t.Errorf("%d nodes: %v", nodes, err)
+				t.Errorf("%d nodes: the blocked BLPOP returned %v, want READONLY", nodes, err)
 			}
 		}
 	})
@@ -138,10 +138,10 @@ func TestReplay_IsForAdministratorsOfAStandby(t *testing.T) {
 			}
 			refuses(put, "NOPERM")
 			if _, err := conn.Do("FUNCTION", "RESTORE", "", "REPLAY"); !strings.Contains(fmt.Sprint(err), "NOPERM") {
-				t.Errorf("FUNCTION RESTORE REPLAY: %v", err)
+				t.Errorf("FUNCTION RESTORE REPLAY = %v, want NOPERM", err)
 			}
 			if n := run(t, db, words("EXISTS", "k")); n != int64(0) {
-				t.Errorf("%d nodes: the key was written", nodes)
+				t.Errorf("%d nodes: a rejected replay wrote its key", nodes)
 			}
 		}
 	})
@@ -181,7 +181,7 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 			f.stop()
 			run(t, source, words("SET", "k", 1))
 			if _, err := standby.Switch(t.Context(), source, target, 50*time.Millisecond); err == nil {
-				t.Fatal("a switch without a follower")
+				t.Fatal("Switch succeeded without a running follower, want an error")
 			}
 			run(t, source, words("SET", "k", 2), words("FUNCTION", "LOAD", standbyLibrary))
 
@@ -208,7 +208,7 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 			f.await()
 			suite.EventuallySucceeds(t, func() error {
 				paused, err := standby.Switch(t.Context(), source, target, time.Minute)
-				t.Logf("%d nodes: paused for %v: %v", nodes, paused, err)
+				t.Logf("%d nodes: Switch paused writes for %v (error: %v)", nodes, paused, err)
 				return err
 			})
 			if err := f.result(); err != nil {
@@ -217,11 +217,12 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 			writers.Wait()
 			sum := run(t, target, words("EVAL", "local n = 0 for _, k in ipairs(KEYS) do n = n + redis.call('INCRBY', k, 0) end return n", 3, "a", "b", "c"))
 			if sum.(int64) < acknowledged.Load() {
-				t.Errorf("%d nodes: %v of %d writes", nodes, sum, acknowledged.Load())
+				t.Errorf("%d nodes: the promoted standby has %v of %d acknowledged writes",
+					nodes, sum, acknowledged.Load())
 			}
 			run(t, target, words("FCALL", "put", 1, "new"))
 			if n := run(t, target, words("EXISTS", standby.Key)); n != int64(0) {
-				t.Error("the state is still there")
+				t.Error("the standby's state key still exists after the switchover")
 			}
 			// The old source can now follow the new one.
 			startFollower(t, &standby.Follower{Source: target, Target: source, Replace: true}).awaitEqual()
@@ -269,7 +270,7 @@ func TestPromote_SaysUpToWhenItHasTheData(t *testing.T) {
 		source := from.db
 		to, target := start(t, 1, 1)
 		if _, err := standby.Promote(t.Context(), target, false); !errors.Is(err, standby.ErrNoStandby) {
-			t.Errorf("no standby: %v", err)
+			t.Errorf("Promote on a cluster that is not a standby = %v, want ErrNoStandby", err)
 		}
 		f := startFollower(t, &standby.Follower{Source: source, Target: target})
 		f.await()
@@ -280,7 +281,7 @@ func TestPromote_SaysUpToWhenItHasTheData(t *testing.T) {
 		suite.EventuallySucceeds(t, func() error {
 			since := time.Since(early) - 50*time.Millisecond
 			if lag := *to.Nodes()[0].Facts().Node.StandbyLag; lag > since.Seconds() {
-				return fmt.Errorf("the lag is %v s", lag)
+				return fmt.Errorf("the standby still reports a lag of %v s", lag)
 			}
 			return nil
 		})
@@ -290,10 +291,10 @@ func TestPromote_SaysUpToWhenItHasTheData(t *testing.T) {
 		vegadbtest.Stop(t, from.Node)
 		p, err := standby.Promote(t.Context(), target, false)
 		if err != nil || p.Complete.Before(early) || p.Complete.After(late.Add(25*time.Millisecond)) {
-			t.Fatalf("%+v, want a time from %v to %v: %v", p, early, late, err)
+			t.Fatalf("Promote = %+v, want Complete between %v and %v (error: %v)", p, early, late, err)
 		}
 		if got := run(t, target, words("SET", "own", 1), words("MGET", "early", "late")); fmt.Sprint(got) != "[1 <nil>]" {
-			t.Errorf("it has %v", got)
+			t.Errorf("MGET early late = %v, want [1 <nil>]", got)
 		}
 
 		from.restart()
@@ -303,7 +304,8 @@ func TestPromote_SaysUpToWhenItHasTheData(t *testing.T) {
 		}
 		for rest, err := range feed.Transactions(t.Context()) {
 			if err != nil || rest.Commands[0].Keys[0] != "late" {
-				t.Errorf("the first lost write is %+v: %v", rest, err)
+				t.Errorf("first transaction after the promotion's position = %+v, %v; want "+
+					"the write of late", rest, err)
 			}
 			break
 		}
@@ -319,12 +321,12 @@ func TestStandby_StaysPromotedUntilItIsReplaced(t *testing.T) {
 		f := startFollower(t, &standby.Follower{Source: source, Target: to.db})
 		f.await()
 		if _, err := standby.Promote(t.Context(), to.db, false); errors.Join(err, f.result()) != nil {
-			t.Fatalf("Promote returned %v, and the follower %v; want no errors", err, f.err)
+			t.Fatalf("Promote returned %v and the follower returned %v, want no errors", err, f.err)
 		}
 		run(t, to.db, words("LPOP", "jobs"))
 		to.restart()
 		if err := startFollower(t, &standby.Follower{Source: source, Target: to.db}).result(); err != standby.ErrWasPromoted {
-			t.Errorf("the old follower: %v", err)
+			t.Errorf("restarting the old follower returned %v, want ErrWasPromoted", err)
 		}
 		run(t, to.db, words("SET", "k", 1))
 		startFollower(t, &standby.Follower{Source: source, Target: to.db, Replace: true}).awaitEqual()
@@ -346,13 +348,13 @@ func TestStandby_CallsItselfAReplica(t *testing.T) {
 				hello, _ := conn.Do("HELLO")
 				_, inInfo, _ := strings.Cut(strings.Fields(string(info.Bulk))[2], "role:")
 				if got := fmt.Sprintf("%s %s %s", inInfo, role.Elements[0].Bulk, hello.Elements[11].Bulk); got != want {
-					t.Errorf("got %q, want %q", got, want)
+					t.Errorf("roles in INFO, ROLE and HELLO = %q, want %q", got, want)
 				}
 			}
 			// Routers learn about standby mode from the topology.
 			suite.EventuallySucceeds(t, func() error {
 				if topology, err := db.Topology(t.Context()); topology.Standby != (value == "on") {
-					return fmt.Errorf("the topology has not changed: %v", err)
+					return fmt.Errorf("the topology does not reflect the standby mode yet (error: %v)", err)
 				}
 				return nil
 			})
@@ -374,7 +376,7 @@ func TestStandby_HasAProblemWhileItCannotBeUsed(t *testing.T) {
 					return err
 				}
 				if got := status.Standby.Problem; !strings.Contains(got, want) || (want == "" && got != "") {
-					return fmt.Errorf("the problem is %q, want %q", got, want)
+					return fmt.Errorf("Standby.Problem = %q, want %q", got, want)
 				}
 				return nil
 			})

@@ -37,7 +37,8 @@ func TestStandby_NamesTheUsersThatDifferEvenAfterARestart(t *testing.T) {
 					err = json.Unmarshal(text, &status)
 				}
 				if err != nil || status.Standby == nil || status.Standby.DifferingUsers != want {
-					return fmt.Errorf("the status has %+v (%v), want the differing users %q", status.Standby, err, want)
+					return fmt.Errorf("standby status = %+v (error: %v), want the differing users %q",
+						status.Standby, err, want)
 				}
 				return nil
 			})
@@ -55,7 +56,8 @@ func TestStandby_NamesTheUsersThatDifferEvenAfterARestart(t *testing.T) {
 		target.restart()
 		expect("former, shop")
 		if p, err := standby.Promote(t.Context(), target.db, false); err != nil || p.DifferingUsers != "former, shop" {
-			t.Errorf("the promotion names the users %q (%v), want former and shop", p.DifferingUsers, err)
+			t.Errorf("Promote reported the differing users %q (error: %v), want former and shop",
+				p.DifferingUsers, err)
 		}
 	})
 }

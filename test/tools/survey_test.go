@@ -36,16 +36,16 @@ func TestSurvey_DescribesVegaDB(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.Keys != 3 || r.Sampled != 2 || len(r.Types) != 2 || len(r.Missing) != 0 {
-			t.Errorf("the survey is %+v, want 3 keys, 2 of them sampled, 2 types and nothing missing", r)
+			t.Errorf("survey = %+v, want 3 keys, 2 of them sampled, 2 types and nothing missing", r)
 		}
 		// The estimate is 1.5 times the size of the two sampled keys, which is a little over 64
 		// KiB.
 		if r.Needed < 3<<15 || r.Needed > 1<<18 {
-			t.Errorf("%d bytes are needed", r.Needed)
+			t.Errorf("Needed = %d, want between 96 KiB and 256 KiB", r.Needed)
 		}
 		for _, kind := range r.Types {
 			if kind.Name == "string" && kind.LargestKey != "large" {
-				t.Errorf("the strings are reported as %+v, want large as the largest key", kind)
+				t.Errorf(`report for strings = %+v, want "large" as the largest key`, kind)
 			}
 		}
 	})

@@ -91,7 +91,8 @@ func (s *site) expectInFeed(position, want string) (next string) {
 	s.t.Helper()
 	got, next, err := s.nextInFeed(position)
 	if got != want {
-		s.t.Fatalf("%d nodes, after %s: got %s, want %s: %v", len(s.dirs), position, got, want, err)
+		s.t.Fatalf("%d nodes: first command after %s = %s, want %s (error: %v)",
+			len(s.dirs), position, got, want, err)
 	}
 	return next
 }
@@ -143,14 +144,15 @@ func TestPosition_IsRefusedOnlyIfItsWritesWereSetBack(t *testing.T) {
 				_, timeline, _ := strings.Cut(lost, "@")
 				for _, err := range []error{feedErr, watchErr} {
 					if !errors.Is(err, client.ErrOtherTimeline) || !strings.Contains(err.Error(), timeline) {
-						t.Fatalf("%d nodes, %s after %d new writes: %v", nodes, lost, i, err)
+						t.Fatalf("%d nodes: resuming at %s after %d new writes = %v, want ErrOtherTimeline "+
+							"with the timeline's ID", nodes, lost, i, err)
 					}
 				}
 				run(t, s.db, words("SET", "k", i))
 			}
 			s.expectInFeed(kept, "[SET k 0]")
 			if value, _, err := s.nextInWatch(w.Position()); value != "0" {
-				t.Errorf("%d nodes: the watch has %q: %v", nodes, value, err)
+				t.Errorf(`%d nodes: the watch delivered %q, %v; want "0"`, nodes, value, err)
 			}
 		}
 	})
@@ -176,7 +178,7 @@ func TestFeed_NeedsNoOldFileUnlessItHasMissedAChange(t *testing.T) {
 				}
 				suite.EventuallySucceeds(t, func() error {
 					if topology, err := s.db.Topology(t.Context()); len(topology.Partitions) < 3 {
-						return fmt.Errorf("the split has not happened: %v", err)
+						return fmt.Errorf("the split has not happened yet (error: %v)", err)
 					}
 					return s.WaitSettled(t.Context())
 				})
@@ -190,7 +192,7 @@ func TestFeed_NeedsNoOldFileUnlessItHasMissedAChange(t *testing.T) {
 			s.restart(func(_ int, dir string) error { return os.RemoveAll(filepath.Join(dir, "history")) })
 
 			if _, _, err := s.nextInFeed(missed); !errors.Is(err, client.ErrCompacted) {
-				t.Errorf("%d nodes, with a missed change: %v", nodes, err)
+				t.Errorf("%d nodes: resuming before a deleted change = %v, want ErrCompacted", nodes, err)
 			}
 			for _, key := range []string{"a", "b", "c", "d"} { // these keys cover all partitions
 				run(t, s.db, words("SET", key, 3))
@@ -239,10 +241,10 @@ func TestSwitch_RefusesAStandbyOnAnotherTimeline(t *testing.T) {
 		run(t, s.db, words("SET", "k", "new"))
 
 		if _, err := standby.Switch(t.Context(), s.db, target, waitLimit); !errors.Is(err, client.ErrOtherTimeline) {
-			t.Errorf("the switch: %v", err)
+			t.Errorf("Switch = %v, want ErrOtherTimeline", err)
 		}
 		if _, err := s.db.Feed(t.Context(), client.After(position)); !errors.Is(err, client.ErrOtherTimeline) {
-			t.Errorf("a feed, before it has delivered anything: %v", err)
+			t.Errorf("opening a feed at a lost position = %v, want ErrOtherTimeline", err)
 		}
 		run(t, s.db, words("SET", "k", "the source takes writes"))
 	})

@@ -91,11 +91,11 @@ func TestWrite_TakesAnotherReplicasBaseForADamagedOne(t *testing.T) {
 		past.Source = source
 		target := undo.At(time.Now().Add(time.Hour))
 		if state, err := checker.Restored(t.Context(), past, target); !slices.Equal(state["key"], []string{"value"}) {
-			t.Errorf("the state is %v: %v", state, err)
+			t.Errorf("restored state = %v, %v; want key = value", state, err)
 		}
 		past.Bases = []changelog.BaseSnapshot{newest}
 		if _, err := checker.Restored(t.Context(), past, target); !errors.Is(err, snapshot.ErrCorrupt) {
-			t.Errorf("without another base: %v", err)
+			t.Errorf("restoring with only the corrupt base = %v, want ErrCorrupt", err)
 		}
 	})
 }
@@ -120,7 +120,7 @@ func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
 		// The nodes' data is in a sibling of this temporary directory.
 		files := must(filepath.Glob(filepath.Join(t.TempDir(), "..", "*", "*", "history", "*.open")))
 		if len(files) != 3 {
-			t.Fatalf("the newest files are %v", files)
+			t.Fatalf("open change log files = %v, want one per node", files)
 		}
 		for _, path := range files {
 			must(0, os.Remove(path))
@@ -133,7 +133,7 @@ func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
 		began := time.Now()
 		events := must(past.Events(t.Context()))
 		if took := time.Since(began); len(events) != 1 || took > 10*time.Second {
-			t.Errorf("%+v after %v", events, took)
+			t.Errorf("Events() returned %+v after %v, want one event within 10s", events, took)
 		}
 	})
 }
@@ -158,12 +158,13 @@ func TestEvents_ListAFlushInAScriptOfACluster(t *testing.T) {
 		past := must(undo.Open(t.Context(), db))
 		events := must(past.Events(t.Context()))
 		if len(events) == 0 {
-			t.Fatal("the flush is not listed")
+			t.Fatal("Events() is empty, want the flush")
 		}
 		state := must(checker.Restored(t.Context(), past, events[0].Before()))
 		if events[0].Command != "FLUSHALL (script or transaction)" || !slices.Equal(state["a"], []string{"old"}) ||
 			state["later"] != nil {
-			t.Errorf("before %+v, the state is %v", events[0], state)
+			t.Errorf("before the event %+v, the state is %v; want a scripted FLUSHALL preceded only by a = old",
+				events[0], state)
 		}
 	})
 }

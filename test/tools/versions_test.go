@@ -35,7 +35,7 @@ func (k *tokens) take(db *client.Client, when string) {
 	token := must(db.Put(k.Context(), "lock", nil, client.IfAbsent()))
 	must(db.Delete(k.Context(), "lock", client.IfVersion(token)))
 	if token <= k.last || token >= 1<<53 {
-		k.Errorf("%s: the token %d follows %d", when, token, k.last)
+		k.Errorf("%s: token = %d, want more than %d and less than 2^53", when, token, k.last)
 	}
 	k.last = token
 }
@@ -109,10 +109,10 @@ func TestVersions_AreTheSameOnEveryRouteWithAnOffset(t *testing.T) {
 			old := must(direct.Put(t.Context(), "k", nil))
 			offset := must(loader.Announce(t.Context(), connect(t, proxy), "test", 1<<40))
 			if _, err := direct.CompareAndPut(t.Context(), "k", old, nil); !errors.Is(err, client.ErrVersionMismatch) {
-				t.Errorf("a version from before the offset: %v", err)
+				t.Errorf("CompareAndPut with a version from before the offset = %v, want ErrVersionMismatch", err)
 			}
 			if _, err := loader.Announce(t.Context(), direct, "", wire.MaxVersionOffset+1); err == nil {
-				t.Error("an offset near 2^53 was accepted")
+				t.Error("Announce accepted an offset above MaxVersionOffset")
 			}
 			for _, db := range []*client.Client{direct, connect(t, proxy)} {
 				checkVersionRoutes(t, db, uint64(offset))
@@ -125,7 +125,7 @@ func TestVersions_AreTheSameOnEveryRouteWithAnOffset(t *testing.T) {
 					must(conn.Do(args...))
 				}
 				if v := must(conn.Do("EXEC")); len(v.Elements) != 2 || string(v.Elements[0].Elements[0].Bulk) != want {
-					t.Errorf("%d nodes: EXEC has returned %+v, want the version %s", nodes, v, want)
+					t.Errorf("%d nodes: EXEC returned %+v, want version %s", nodes, v, want)
 				}
 			}
 		}
@@ -142,7 +142,7 @@ func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 	b.CompareAndPut("k", must(db.CompareAndPut(ctx, "k", before, nil)), nil)
 	want := must(db.Batch(ctx, &b))[0].Version
 	if before <= offset || want <= before {
-		t.Fatalf("the version %d follows %d, with the offset %d", want, before, offset)
+		t.Fatalf("version = %d after %d, want increasing versions above the offset %d", want, before, offset)
 	}
 	var changes []client.Change
 	for c, err := range watcher.Changes(ctx) {
@@ -165,11 +165,11 @@ func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 	}
 	for route, version := range got {
 		if version != want {
-			t.Errorf("%s has the version %d, want %d", route, version, want)
+			t.Errorf("%s reports version %d, want %d", route, version, want)
 		}
 	}
 	if first.PreviousVersion != before {
-		t.Errorf("a change follows the version %d, want %d", first.PreviousVersion, before)
+		t.Errorf("PreviousVersion = %d, want %d", first.PreviousVersion, before)
 	}
 	err := db.Transact(ctx, func(tx *client.Txn) error {
 		tx.Require("k", want)
@@ -177,7 +177,7 @@ func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 		return nil
 	})
 	if err != nil {
-		t.Errorf("a transaction with the current version: %v", err)
+		t.Errorf("a transaction that requires the current version failed: %v", err)
 	}
 }
 

@@ -24,10 +24,11 @@ import (
 )
 
 var (
-	files  = flag.String("files", "", "files of the suite, separated by spaces; empty: those in docs/redis-compatibility.md")
-	only   = flag.String("only", "", "regular expression for the names of tests")
-	nodes  = flag.Int("nodes", 1, "more than 1: use a cluster with 12 partitions")
-	server = flag.String("server", "", "address of a running server; empty: a node for each file")
+	files = flag.String("files", "", "space-separated suite files to run (default: the files listed in "+
+		"docs/redis-compatibility.md)")
+	only   = flag.String("only", "", "run only the tests whose names match this regular expression")
+	nodes  = flag.Int("nodes", 1, "number of nodes; more than 1 starts a cluster with 12 partitions")
+	server = flag.String("server", "", "address of a running server to test; by default each file gets a new node")
 )
 
 const all = "type/string type/incr type/hash type/list type/list-3 type/set type/zset type/stream " +
@@ -76,26 +77,26 @@ func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 				failure, ran := got[name]
 				switch {
 				case !ran:
-					failure = "    it did not run\n"
+					failure = "    the test did not run\n"
 				case failure == "":
 					good++
 					continue
 				}
 				if slices.ContainsFunc(differences, func(d *regexp.Regexp) bool { return d.MatchString(file + " " + name) }) {
-					t.Logf("listed: %s", name)
+					t.Logf("known difference: %s", name)
 				} else {
-					t.Errorf("%s fails, and is not among the listed differences:\n%s", name, failure)
+					t.Errorf("%s failed and is not listed as a known difference:\n%s", name, failure)
 				}
 			}
-			t.Logf("%d of %d", good, count)
+			t.Logf("%d of %d tests passed", good, count)
 			passed += good
 			possible += count
 		})
 	}
 	if possible == 0 {
-		t.Errorf("no test of %q matches %q and passes on Valkey", *files, *only)
+		t.Errorf("no test in %q matches %q and passes on Valkey", *files, *only)
 	}
-	t.Logf("%d of %d tests pass", passed, possible)
+	t.Logf("%d of %d tests passed in total", passed, possible)
 }
 
 // A starter starts a server configured by lines in Valkey's configuration file format, and returns
@@ -118,7 +119,7 @@ func run(t *testing.T, suite, address, file string, start starter) outcome {
 	defer limit.Stop()
 	output, err := converse(t, cmd, start)
 	if err != nil {
-		t.Errorf("%s at %s: %v\n%s", file, address, err, output[max(0, len(output)-500):])
+		t.Errorf("running %s against %s failed: %v\n%s", file, address, err, output[max(0, len(output)-500):])
 	}
 	return parse(output)
 }
@@ -199,7 +200,7 @@ func startValkey(t *testing.T, program string, settings []string) string {
 	cmd.Dir = t.TempDir()
 	cmd.Stdin = strings.NewReader(strings.Join(settings, "\n") + "\n")
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v (make test-valkey installs it)", err)
+		t.Fatalf("starting valkey-server: %v (make test-valkey installs it)", err)
 	}
 	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
 	for range 1000 {
@@ -209,7 +210,7 @@ func startValkey(t *testing.T, program string, settings []string) string {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	t.Fatal("valkey-server does not listen")
+	t.Fatal("valkey-server did not start listening")
 	return ""
 }
 

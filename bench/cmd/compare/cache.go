@@ -96,13 +96,13 @@ func massExpiry(ctx context.Context, b *bench, s *side) (round, error) {
 			return nil, err
 		}
 		if time.Now().After(deadline) {
-			return nil, errors.New("the keys expired before all were written: raise --each")
+			return nil, errors.New("the keys expired before all of them were written; increase --each")
 		}
 		timeutil.Sleep(ctx, time.Until(deadline))
 		err := clustertest.Poll(ctx, func() error {
 			size, err := s.do(ctx, "DBSIZE") // includes expired keys that have not been removed yet
 			if err == nil && size.N > int64(keys/10) {
-				return fmt.Errorf("%d keys are left", size.N)
+				return fmt.Errorf("%d keys remain", size.N)
 			}
 			return err
 		})

@@ -15,17 +15,17 @@ type chart struct {
 }
 
 const (
-	aboutRates     = "Operations per second. Longer is better. Each workload has its own scale."
-	aboutLatencies = "Median (solid) and 99th percentile (pale). Shorter is better. Each workload has its own scale."
-	aboutCapacity  = "Keys and values stored before the first refused write. Longer is better."
+	aboutRates     = "Operations per second. Higher is better. Each workload has its own scale."
+	aboutLatencies = "Median (solid) and 99th percentile (pale). Lower is better. Each workload has its own scale."
+	aboutCapacity  = "Keys and values stored before the first rejected write. Higher is better."
 )
 
 var charts = []chart{
-	{"throughput-node.svg", "Throughput of one node", aboutRates, rate, oneNode, 0},
-	{"throughput-cluster.svg", "Throughput of three nodes", aboutRates, rate, threeNodes, 0},
-	{"latency-alone.svg", "Latency for a lone client", aboutLatencies, medianLatency, oneClient, 0},
+	{"throughput-node.svg", "Single-node throughput", aboutRates, rate, oneNode, 0},
+	{"throughput-cluster.svg", "Three-node throughput", aboutRates, rate, threeNodes, 0},
+	{"latency-alone.svg", "Latency with a single client", aboutLatencies, medianLatency, oneClient, 0},
 	{"latency-loaded.svg", "Latency with 50 busy clients", aboutLatencies, medianLatency, manyClients, 0},
-	{"capacity.svg", "Data that fits into 1 GiB", aboutCapacity, capacity, "", containerBytes >> 20},
+	{"capacity.svg", "Data that fits in 1 GiB", aboutCapacity, capacity, "", containerBytes >> 20},
 }
 
 // Layout dimensions, in pixels.
@@ -72,9 +72,9 @@ func (c chart) draw(figures []figure, footer string) string {
 	var body canvas
 	body.text(margin, 38, "title", c.title)
 	body.text(margin, 60, "faint", c.subtitle)
-	compared := "VegaDB's result is"
+	compared := "Relative result"
 	if c.metric == medianLatency {
-		compared = "VegaDB's median is"
+		compared = "Relative median"
 	}
 	body.text(chartWidth-margin, 60, "faint end", compared)
 	y := headerHeight

@@ -64,7 +64,7 @@ func (c commands) load(ctx context.Context, b *bench, s *side) (round, error) {
 		var err error
 		last, err = c.send(ctx, b, s, requests)
 		if math.IsInf(last.perSecond, 0) {
-			err = errors.New("a round took less than a millisecond: raise --each")
+			err = errors.New("a round took less than a millisecond; increase --each")
 		}
 		return int64(requests), last.perSecond, err
 	})
@@ -140,7 +140,7 @@ func (c commands) send(ctx context.Context, b *bench, s *side, requests int, fla
 	// The last line is "command","requests per second","mean","min","p50","p95","p99","max".
 	fields := strings.Split(out[strings.LastIndexByte(out, '\n')+1:], `","`)
 	if len(fields) != 8 {
-		return timing{}, fmt.Errorf("valkey-benchmark has printed no rate:\n%s", out)
+		return timing{}, fmt.Errorf("cannot find the results in the output of valkey-benchmark:\n%s", out)
 	}
 	var t timing
 	_, err = fmt.Sscan(fields[1]+" "+fields[4]+" "+fields[6], &t.perSecond, &t.median, &t.p99)

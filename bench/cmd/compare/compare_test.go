@@ -30,7 +30,7 @@ func TestTableLine_JudgesTheMedianOfTheRatiosToTheBestPeer(t *testing.T) {
 			[]measured{{"ours", series{1, 3, 2}}, {"low", series{1, 1, 1}}, {"high 8.8.0", series{2, 1, 8}}}}
 		r.sortPeers()
 		if got := r.tableLine("row"); !strings.HasSuffix(got, c.want+"\n") {
-			t.Errorf("%swant the end %s", got, c.want)
+			t.Errorf("tableLine() = %swant suffix %s", got, c.want)
 		}
 	}
 }
@@ -47,13 +47,14 @@ func TestRunTest_StartsEachRoundWithAnotherSide(t *testing.T) {
 	sides := []*side{{name: "a"}, {name: "b"}}
 	first, err := b.runTest(t.Context(), counting, sides, 2)
 	if err != nil || order != "abba" || !slices.Equal(first[0].sides[0].values, series{1, 4}) {
-		t.Fatalf("runTest ran the sides in the order %q and returned %v, %v; want abba, and 1 and 4 for the first side",
+		t.Fatalf("runTest ran the sides in order %q and returned %v, %v; want order abba and the values 1 "+
+			"and 4 for the first side",
 			order, first, err)
 	}
 	second, _ := b.runTest(t.Context(), counting, sides, 2)
 	mean := geometricMeans(test{}, append(first, second...))[0].sides[0].values
 	if got := mean.String(); got != "3.95 (2.24–5.66)" { // √(1 × 5) and √(4 × 8)
-		t.Error(got)
+		t.Errorf("geometric mean = %s, want 3.95 (2.24–5.66)", got)
 	}
 }
 
@@ -77,11 +78,12 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 		}
 	}
 	if all > 41 {
-		t.Errorf("%d targets are more than anybody checks: a new one must replace an old one", all)
+		t.Errorf("there are %d targets, which is too many to maintain; replace an existing target "+
+			"instead of adding one", all)
 	}
 	table, _ := os.ReadFile(root + "/bench/README.md")
 	if want := fmt.Sprintf(" 0 were met and %d missed", all); !strings.Contains(string(table), want) {
-		t.Errorf("bench/README.md does not say %q", want)
+		t.Errorf("bench/README.md does not contain %q", want)
 	}
 }
 
@@ -103,7 +105,7 @@ func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
 		_, err := test.load(ctx, &bench{each: time.Second}, s)
 		cancel()
 		if !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%s: got %v, want the end of the round after one request", test.work, err)
+			t.Errorf("%s: load returned %v, want context.DeadlineExceeded after the first request", test.work, err)
 		}
 		ran++
 	}
@@ -124,11 +126,11 @@ func TestQueue_DetectsALostJob(t *testing.T) {
 		_, err = runWorkload(t.Context(), q, cfg)
 	}
 	if err != nil || len(q.finished) != 15 || q.checkJobs(t.Context()) != nil {
-		t.Fatalf("the queue finished the jobs %v with the error %v, want 15 jobs and none lost", q.finished, err)
+		t.Fatalf("the queue finished jobs %v with error %v, want 15 finished jobs and none lost", q.finished, err)
 	}
 	c := q.clients[0]
 	c.Do(t.Context(), c.B().Lpop().Key("q:wait").Build())
 	if q.checkJobs(t.Context()) == nil {
-		t.Error("no error")
+		t.Error("checkJobs() = nil after a waiting job was removed, want an error")
 	}
 }

@@ -67,7 +67,7 @@ func replace(path, pattern, lines string) error {
 	}
 	at := regexp.MustCompile(pattern).FindSubmatchIndex(text)
 	if at == nil {
-		return fmt.Errorf("%s has no place for the result: add lines that match %s", path, pattern)
+		return fmt.Errorf("cannot find where to insert the result in %s; add lines that match %s", path, pattern)
 	}
 	return os.WriteFile(path, slices.Replace(text, at[2], at[3], []byte(lines)...), 0o644)
 }

@@ -86,8 +86,8 @@ func openGuide(root string, o origin, rows []row) (guide, error) {
 		return !slices.ContainsFunc(rows, func(r row) bool { return r.name == wanted.name })
 	}
 	if slices.ContainsFunc(rows, row.inGuide) && slices.ContainsFunc(guideRows(), leftOut) {
-		return guide{}, fmt.Errorf("the guide cannot mix builds, machines or rounds: "+
-			"measure all of it with --rows guide\nsaved: %v\nnow:   %v", saved.Origin, o)
+		return guide{}, fmt.Errorf("the guide cannot mix results from different builds, machines or round "+
+			"settings; measure all of it with --rows guide\nsaved: %v\nnow:   %v", saved.Origin, o)
 	}
 	return guide{Origin: o, Date: today(), Rows: map[string][]figure{}}, nil
 }
@@ -120,7 +120,7 @@ func drawGuide(root string) error {
 	var figures []figure
 	for _, r := range guideRows() {
 		if len(g.Rows[r.name]) == 0 {
-			return fmt.Errorf("the guide lacks a row: measure it with --rows %s --update-docs", r.name)
+			return fmt.Errorf("the guide is missing a row; measure it with --rows %s --update-docs", r.name)
 		}
 		figures = append(figures, g.Rows[r.name]...)
 	}
@@ -136,8 +136,8 @@ func drawGuide(root string) error {
 		svg := c.draw(figures, versions+" on "+g.Origin.Machine)
 		err = errors.Join(err, os.WriteFile(folder+"/"+c.file, []byte(svg), 0o644))
 	}
-	method := fmt.Sprintf("We measured %s on %s, on a machine with %s. "+
-		"Each speed is the median of %d rounds of about %g s, in which the servers take turns.\n",
+	method := fmt.Sprintf("We measured %s on %s, on a machine with %s. Each throughput and latency figure "+
+		"is the median of %d rounds. In each round, the servers run one after another for about %g s each.\n",
 		versions, g.Date, g.Origin.Machine, g.Origin.Rounds, g.Origin.Each.Seconds())
 	page := root + "/docs/performance.md"
 	return errors.Join(err, replaceBlock(page, "method", method), replaceBlock(page, "summary", table),
@@ -164,7 +164,7 @@ func summary(figures []figure) (string, error) {
 	} {
 		f, found := findFigure(figures, line.work, line.metric)
 		if !found {
-			return "", fmt.Errorf("there is no result for %q: measure it with --rows guide --update-docs", line.work)
+			return "", fmt.Errorf("there is no result for %q; measure it with --rows guide --update-docs", line.work)
 		}
 		table += "| " + strings.TrimSuffix(line.work, manyClients)
 		for _, server := range servers {

@@ -25,7 +25,7 @@ func TestGuide_PagesShowTheSavedResults(t *testing.T) {
 	}
 	for _, path := range []string{"/docs", "/README.md"} {
 		if _, err := output(t.Context(), "diff", "-r", checkout+path, root+path); err != nil {
-			t.Errorf("run go -C bench run ./cmd/compare --redraw: %v", err)
+			t.Errorf("the generated docs are out of date; run go -C bench run ./cmd/compare --redraw: %v", err)
 		}
 	}
 }
@@ -35,10 +35,10 @@ func TestGuide_NeverMixesBuilds(t *testing.T) {
 	rows := guideRows()
 	build := origin{SHA256: "another build"}
 	if _, err := openGuide(root, build, rows[:1]); err == nil {
-		t.Error("another build may replace a single row")
+		t.Error("openGuide with a different build and a single guide row succeeded, want an error")
 	}
 	if _, err := openGuide(root, build, oneNodeRows()); err != nil {
-		t.Errorf("another build may not measure rows outside the guide: %v", err)
+		t.Errorf("openGuide with a different build and no guide rows = %v, want no error", err)
 	}
 	g, err := openGuide(root, build, rows)
 	if err == nil {
@@ -48,10 +48,11 @@ func TestGuide_NeverMixesBuilds(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := drawGuide(root); err == nil || !strings.Contains(err.Error(), rows[1].name) {
-		t.Errorf("drawing an interrupted run returned %v, want an error that names the next row", err)
+		t.Errorf("drawGuide after an interrupted run = %v, want an error that names the first missing row", err)
 	}
 	if g, err := openGuide(root, build, rows[1:2]); err != nil || len(g.Rows) != 1 {
-		t.Errorf("the same build continues with %d rows and the error %v, want its one row", len(g.Rows), err)
+		t.Errorf("openGuide with the same build returned %d rows and error %v, want the 1 saved row",
+			len(g.Rows), err)
 	}
 }
 
@@ -66,7 +67,7 @@ func TestChart_ShowsALongerLatencyAsWorse(t *testing.T) {
 		`width="270" height="14" rx="2" class="VegaDB pale"`, `width="135" height="14" rx="2" class="Valkey"`,
 	} {
 		if !strings.Contains(svg, want) {
-			t.Errorf("the chart lacks %s:\n%s", want, svg)
+			t.Errorf("the chart does not contain %s:\n%s", want, svg)
 		}
 	}
 }

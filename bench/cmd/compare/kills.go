@@ -61,7 +61,7 @@ func restart(ctx context.Context, b *bench, s *side) (round, error) {
 		}
 		size, err := s.do(ctx, "DBSIZE")
 		if err == nil && size.N != int64(entries) {
-			err = fmt.Errorf("%d of %d entries are there", size.N, entries)
+			err = fmt.Errorf("found only %d of %d entries after the restart", size.N, entries)
 		}
 		return []sample{{seconds, time.Since(began).Seconds()}}, err
 	}, err

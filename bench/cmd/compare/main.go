@@ -74,19 +74,22 @@ const repository = ".."
 
 func main() {
 	var b bench
-	names := flag.String("rows", "all", "rows to run, separated by commas; or all, or guide")
+	names := flag.String("rows", "all", `comma-separated list of rows to run, or "all" or "guide"`)
 	list := flag.Bool("list", false, "list the rows and exit")
-	redraw := flag.Bool("redraw", false, "draw the guide from its saved results and exit")
-	flag.StringVar(&b.cgroup, "cgroup", "", "create cgroups below this `directory`; default: the program's own cgroup")
-	flag.IntVar(&b.rounds, "rounds", 5, "rounds of each test; each side runs once in a round")
-	flag.DurationVar(&b.each, "each", 3*time.Second, "how long one side runs in one round")
-	flag.BoolVar(&b.quick, "quick", false, "a tenth of the data and time: to try a row, not to quote it")
-	flag.StringVar(&b.server, "server", repository+"/vega-server", "the vega-server to measure")
-	flag.StringVar(&b.against, "against", "", "another vega-server instead of the peers; the same one shows the noise")
-	flag.StringVar(&b.dir, "dir", "results", "a folder on a disk, for the peers' programs and the servers' files")
-	flag.StringVar(&b.libraries, "libraries", repository+"/dist/programs", "where to install asynq and BullMQ")
-	flag.StringVar(&b.profiles, "server-profiles", "", "run no peers, and write CPU profiles into this folder")
-	flag.BoolVar(&b.updateDocs, "update-docs", false, "write the results into bench/README.md and the guide")
+	redraw := flag.Bool("redraw", false, "regenerate the performance guide from the saved results and exit")
+	flag.StringVar(&b.cgroup, "cgroup", "", "create cgroups under this `directory` (default: the current cgroup)")
+	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds per test; each server runs once per round")
+	flag.DurationVar(&b.each, "each", 3*time.Second, "how long each server runs in each round")
+	flag.BoolVar(&b.quick, "quick", false, "use a tenth of the data and time (for trial runs only)")
+	flag.StringVar(&b.server, "server", repository+"/vega-server", "vega-server binary to measure")
+	flag.StringVar(&b.against, "against", "", "compare with this vega-server instead of the peers; pass "+
+		"the same binary to measure noise")
+	flag.StringVar(&b.dir, "dir", "results", "directory for peer binaries and server data (not on tmpfs)")
+	flag.StringVar(&b.libraries, "libraries", repository+"/dist/programs",
+		"directory in which to install asynq and BullMQ")
+	flag.StringVar(&b.profiles, "server-profiles", "", "write CPU profiles to this directory and skip the peers")
+	flag.BoolVar(&b.updateDocs, "update-docs", false, "write the results to bench/README.md and the "+
+		"performance guide")
 	flag.TextVar(&b.only, "only", regexp.MustCompile(""),
 		"run only the tests whose description matches this regular expression")
 	flag.Parse()
@@ -167,7 +170,7 @@ func chooseRows(names string) (chosen []row, err error) {
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(all, func(r row) bool { return r.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no row %q: see --list", name)
+			return nil, fmt.Errorf("unknown row %q; use --list to see the available rows", name)
 		}
 		chosen = append(chosen, all[i])
 	}
@@ -177,11 +180,12 @@ func chooseRows(names string) (chosen []row, err error) {
 // prepare validates the options and installs the peers.
 func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.rounds < 1 || b.each <= 0 {
-		return errors.New("--rounds and --each must be above zero")
+		return errors.New("--rounds and --each must be positive")
 	}
 	fullRun := !b.quick && b.only.String() == "" && b.hasTargets()
 	if b.updateDocs && !fullRun {
-		return errors.New("--update-docs needs a full run: leave out --quick, --only, --against and --server-profiles")
+		return errors.New("--update-docs requires a full run and cannot be combined with --quick, --only, " +
+			"--against or --server-profiles")
 	}
 	if b.quick {
 		b.each /= 10
@@ -196,7 +200,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	if disk.Type == unix.TMPFS_MAGIC {
-		return fmt.Errorf("%s is on tmpfs, where fsync costs nothing: choose another --dir", b.dir)
+		return fmt.Errorf("%s is on tmpfs, where fsync has no effect; choose a --dir on a real disk", b.dir)
 	}
 	releases := []release{valkeyRelease} // always needed, for valkey-benchmark
 	switch {
@@ -321,7 +325,7 @@ func (b *bench) runTest(ctx context.Context, t test, sides []*side, count int) (
 			}
 			for j, sample := range samples {
 				if sample.value == 0 {
-					return nil, fmt.Errorf("%s has finished nothing in a round: raise --each", sides[i].name)
+					return nil, fmt.Errorf("%s completed no work in a round; increase --each", sides[i].name)
 				}
 				if j == len(results) {
 					results = append(results, result{t, sample.metric, make([]measured, len(sides))})

@@ -136,7 +136,7 @@ func (q *queueTarget) checkJobs(ctx context.Context) error {
 	slices.Sort(found)
 	slices.Sort(q.added)
 	if err == nil && !slices.Equal(found, q.added) {
-		return errors.New("a job was lost or doubled")
+		return errors.New("a job was lost or duplicated")
 	}
 	return err
 }

@@ -115,7 +115,8 @@ func (s *side) checkSyncDelay(ctx context.Context, delay time.Duration) error {
 			return err
 		}
 		if took := time.Since(began); took < delay {
-			return fmt.Errorf("%s has synced a write in %v, although each sync takes %v longer", s.name, took, delay)
+			return fmt.Errorf("%s completed a synced write in %v, although each sync should be delayed by %v",
+				s.name, took, delay)
 		}
 	}
 	return nil
@@ -302,7 +303,7 @@ func (b *bench) redis(r release) product {
 		return primary.Await(ctx, func() error {
 			info, err := s.do(ctx, "INFO", "replication")
 			if n := strings.Count(string(info.Bulk), "state=online"); err == nil && n != u.replicas {
-				return fmt.Errorf("%d of %d replicas follow the primary", n, u.replicas)
+				return fmt.Errorf("only %d of %d replicas are online", n, u.replicas)
 			}
 			return err
 		})

@@ -74,12 +74,12 @@ func (d *documents) fill(ctx context.Context) error {
 			return err
 		})
 		if err == nil && (s[limitBytes] == 0 || s[limitBytes] > containerBytes) {
-			return errors.New("the server has not found the limit of its cgroup")
+			return errors.New("the server did not detect its cgroup's memory limit")
 		}
 		d.versions = append(d.versions, slices.Repeat([]int{1}, batch)...)
 		full = s.fullness() >= fillShare
 	}
-	log.Printf("the nodes have %d documents", len(d.versions))
+	log.Printf("filled the nodes with %d documents", len(d.versions))
 	return err
 }
 
@@ -112,7 +112,7 @@ func (d *documents) update(ctx context.Context, number int) error {
 	d.versions[number]++
 	d.counts.add("updates", 1)
 	if found < acknowledged {
-		return fmt.Errorf("%s had version %d, but %d was acknowledged", key(number), found, acknowledged)
+		return fmt.Errorf("%s had version %d, but version %d had been acknowledged", key(number), found, acknowledged)
 	}
 	return nil
 }
@@ -170,7 +170,8 @@ func (d *documents) checkGroup(ctx context.Context, group int) error {
 	for i, reply := range replies {
 		number := group*groupSize + i
 		if got, want := reply.Val(), d.versions[number]; got[1] != string(body(number, want)) {
-			d.check(fmt.Errorf("%s has version %v, and not the body of version %d", key(number), got[0], want))
+			d.check(fmt.Errorf("%s has version %v and the wrong body, want the body of version %d",
+				key(number), got[0], want))
 		}
 	}
 	return d.search(ctx, group)

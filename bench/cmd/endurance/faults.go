@@ -42,7 +42,7 @@ func (r *run) injectFaults(ctx context.Context) {
 		_, err := nemesis.Run(ctx, r.cluster)
 		r.counts.add("faults", 1)
 		if errors.Is(err, context.DeadlineExceeded) {
-			log.Printf("slow, but no failure yet: %v", err)
+			log.Printf("fault injection timed out, which is not yet a failure: %v", err)
 			err = nil
 		}
 		return errors.Join(err, r.awaitRecovery(ctx))
@@ -55,7 +55,7 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	return r.retry(ctx, "recovery", func() error {
 		for _, n := range r.cluster.Nodes() {
 			if !n.Running() {
-				r.check(fmt.Errorf("%s has ended by itself:\n%s", n, n.Log(10)))
+				r.check(fmt.Errorf("%s exited unexpectedly:\n%s", n, n.Log(10)))
 				r.check(n.Launch())
 			}
 		}
@@ -71,7 +71,7 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 // until every replica has been checked.
 func (r *run) compareReplicas(ctx context.Context) error {
 	var started wire.AdminVerifyReply
-	return r.retry(ctx, "comparison of the replicas", func() error {
+	return r.retry(ctx, "replica comparison", func() error {
 		if started.Round == 0 {
 			if err := r.cluster.Command(ctx, wire.AdminRequest{Op: wire.AdminVerify}, &started); err != nil {
 				return err
@@ -87,7 +87,7 @@ func (r *run) compareReplicas(ctx context.Context) error {
 				r.check(fmt.Errorf("the replicas of partition %d differ: %+v", p.Number, v))
 				return nil
 			case v.Round < started.Round:
-				return errors.New("it is still running")
+				return errors.New("verification is still running")
 			case len(v.Checked) < nodes:
 				started.Round = 0
 				return fmt.Errorf("partition %d has unchecked replicas: %v", p.Number, v.Unchecked)

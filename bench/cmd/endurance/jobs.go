@@ -24,7 +24,7 @@ func (r *run) runJobs(ctx context.Context) error {
 		if _, first := waiting.LoadAndDelete(id); first {
 			r.counts.add("jobs", 1)
 		} else {
-			r.counts.add("repeated jobs", 1)
+			r.counts.add("duplicate jobs", 1)
 		}
 		// Store a result with a TTL. If expiry failed to free it, memory usage would grow and the
 		// run would fail.
@@ -49,13 +49,13 @@ func (r *run) runJobs(ctx context.Context) error {
 			return err
 		})
 	})
-	return r.retry(ctx, "the last jobs", func() error {
+	return r.retry(ctx, "waiting for the remaining jobs", func() error {
 		var ids []any
 		for id := range waiting.Range {
 			ids = append(ids, id)
 		}
 		if len(ids) > 0 {
-			return fmt.Errorf("%d have not run, such as job %v", len(ids), ids[0])
+			return fmt.Errorf("%d jobs have not run, including job %v", len(ids), ids[0])
 		}
 		return nil
 	})

@@ -59,13 +59,14 @@ type options struct {
 
 func main() {
 	r := &run{}
-	flag.DurationVar(&r.length, "for", time.Hour, "duration of the run, after the nodes are filled")
-	flag.DurationVar(&r.faultEvery, "fault-every", time.Minute, "time from one fault to the next")
-	flag.IntVar(&r.rate, "rate", 15, "jobs, updates of documents, and operations of a history per second, each")
-	flag.Uint64Var(&r.seed, "seed", rand.Uint64()>>12, "seed of the load and the faults")
-	flag.StringVar(&r.server, "server", "../vega-server", "the vega-server to run")
-	flag.StringVar(&r.dir, "dir", "", "directory for the disks, logs and samples (default: the temporary one)")
-	flag.StringVar(&r.cgroup, "cgroup", "", "create the cgroups below this directory (default: the own cgroup)")
+	flag.DurationVar(&r.length, "for", time.Hour, "duration of the run, not including the time to fill the nodes")
+	flag.DurationVar(&r.faultEvery, "fault-every", time.Minute, "interval between faults")
+	flag.IntVar(&r.rate, "rate", 15, "operations per second for each workload (jobs, document updates and histories)")
+	flag.Uint64Var(&r.seed, "seed", rand.Uint64()>>12, "random seed for the workloads and faults")
+	flag.StringVar(&r.server, "server", "../vega-server", "vega-server binary to run")
+	flag.StringVar(&r.dir, "dir", "", "directory for disk images, logs and samples (default: the "+
+		"temporary directory)")
+	flag.StringVar(&r.cgroup, "cgroup", "", "create cgroups under this directory (default: the current cgroup)")
 	flag.Parse()
 	if r.length <= 0 || r.faultEvery <= 0 || r.rate <= 0 {
 		log.Fatal("--for, --fault-every and --rate must be positive")
@@ -97,7 +98,8 @@ func (r *run) withCluster(ctx context.Context) (err error) {
 	// grow throughout the run and look like a leak.
 	retention := max(r.length/12, time.Minute)
 	args := []string{"--history", retention.String(), "--log-segment-bytes", "8MiB"}
-	log.Printf("%v with seed %d and the settings %v; logs and samples: %s", r.length, r.seed, args, r.dir)
+	log.Printf("running for %v with seed %d and server flags %v; logs and samples are in %s",
+		r.length, r.seed, args, r.dir)
 	r.cluster, err = clustertest.Open(ctx, clustertest.Options{
 		Server: r.server, Dir: r.dir, Nodes: nodes, Partitions: 6, ServerDefaults: true, Args: args,
 		Prefix: groups.Prefix, Network: clustertest.Namespaces, DiskBytes: 6 << 30,
@@ -127,7 +129,7 @@ func (r *run) exercise(ctx context.Context) error {
 		return err
 	}
 	r.began = time.Now()
-	r.cluster.Event("the load starts at %s", r.began.Format(time.TimeOnly))
+	r.cluster.Event("workloads started at %s", r.began.Format(time.TimeOnly))
 	var tasks sync.WaitGroup
 	for writer := range writers {
 		tasks.Go(func() { docs.keepUpdating(ctx, writer) })
@@ -140,7 +142,7 @@ func (r *run) exercise(ctx context.Context) error {
 	// divergent replica before the final comparison.
 	tasks.Go(func() { r.repeat(ctx, r.length/4, func(int) error { return r.compareReplicas(ctx) }) })
 	tasks.Wait()
-	log.Print("reading all documents, and comparing the replicas")
+	log.Print("reading all documents and comparing the replicas")
 	return errors.Join(r.awaitRecovery(ctx), docs.checkAll(ctx), r.compareReplicas(ctx))
 }
 
@@ -179,7 +181,8 @@ func (r *run) checkHistories(ctx context.Context) error {
 			return err
 		}
 		if result.Promised.Verdict != history.Legal || result.Unread > 0 {
-			return fmt.Errorf("%d keys cannot be read, and the history is %s", result.Unread, result.Promised)
+			return fmt.Errorf("history check failed: %d keys were unreadable, and the history is %s",
+				result.Unread, result.Promised)
 		}
 		r.counts.add("operations in histories", result.Promised.Ops)
 		return nil

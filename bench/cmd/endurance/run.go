@@ -68,7 +68,7 @@ func (r *run) retry(ctx context.Context, what string, try func() error) error {
 		}
 		r.retries.add(fmt.Sprintf("%s: %v", what, err), 1)
 		if time.Since(began) > retryLimit || !timeutil.Sleep(ctx, 500*time.Millisecond) {
-			return fmt.Errorf("%s, after %v: %w", what, time.Since(began).Round(time.Second), err)
+			return fmt.Errorf("%s: giving up after %v: %w", what, time.Since(began).Round(time.Second), err)
 		}
 	}
 }

@@ -141,7 +141,7 @@ func (r *run) watchUsage(ctx context.Context) error {
 }
 
 func (s sample) String() string {
-	return fmt.Sprintf("%.0f %% full, %.0f MiB resident, %.0f MiB on disk, %.0f goroutines",
+	return fmt.Sprintf("%.0f%% full, %.0f MiB resident, %.0f MiB on disk, %.0f goroutines",
 		100*s.fullness(), s[residentBytes]/(1<<20), (s[snapshotBytes]+s[otherFileBytes])/(1<<20), s[goroutines])
 }
 
@@ -162,9 +162,9 @@ func (u usage) check(out io.Writer) (err error) {
 			allowed := max(second, baseline) + max(r.share*baseline, r.least)
 			fmt.Fprintf(out, "%-30s %4d %12.0f %12.0f %12.0f\n", r.name, node, second, last, allowed)
 			if second == 0 || last == 0 {
-				err = errors.Join(err, fmt.Errorf("%s of node %d: no samples", r.name, node))
+				err = errors.Join(err, fmt.Errorf("%s on node %d: no samples", r.name, node))
 			} else if last > allowed {
-				err = errors.Join(err, fmt.Errorf("%s of node %d: grown beyond the limit", r.name, node))
+				err = errors.Join(err, fmt.Errorf("%s on node %d: grew beyond the allowed limit", r.name, node))
 			}
 		}
 	}

@@ -14,13 +14,13 @@ func TestUsage_FailsForGrowthAndForMissingSamples(t *testing.T) {
 		want     string
 	}{
 		{goroutines, sparedNode, []float64{1100, 9000, 1000}, "<nil>"},
-		{goroutines, sparedNode, []float64{1101}, "go_goroutines of node 3: grown beyond the limit"},
-		{goroutines, sparedNode, nil, "go_goroutines of node 3: no samples"},
+		{goroutines, sparedNode, []float64{1101}, "go_goroutines on node 3: grew beyond the allowed limit"},
+		{goroutines, sparedNode, nil, "go_goroutines on node 3: no samples"},
 		{goroutines, 1, []float64{9000}, "<nil>"},
-		{otherFileBytes, 1, []float64{100 << 20}, "other_file_bytes of node 1: grown beyond the limit"},
+		{otherFileBytes, 1, []float64{100 << 20}, "other_file_bytes on node 1: grew beyond the allowed limit"},
 		{snapshotBytes, 1, []float64{275 << 20}, "<nil>"},
-		{snapshotBytes, 1, []float64{550 << 20}, "snapshot_bytes of node 1: grown beyond the limit"},
-		{snapshotAge, 2, []float64{1000 + 20*60}, "oldest_snapshot_seconds of node 2: grown beyond the limit"},
+		{snapshotBytes, 1, []float64{550 << 20}, "snapshot_bytes on node 1: grew beyond the allowed limit"},
+		{snapshotAge, 2, []float64{1000 + 20*60}, "oldest_snapshot_seconds on node 2: grew beyond the allowed limit"},
 	} {
 		used := usage{}
 		for _, r := range resources {

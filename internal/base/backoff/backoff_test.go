@@ -16,17 +16,17 @@ func TestPauses_DoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
 		want = min(want, b.Last)
 		low, high := p, p
 		if d := low.Take(b, 0); d != want/2 {
-			t.Fatalf("%v, want %v", d, want/2)
+			t.Fatalf("delay with minimum jitter = %v, want %v", d, want/2)
 		}
 		if d := high.Take(b, 1<<64-1); d != want {
-			t.Fatalf("%v, want %v", d, want)
+			t.Fatalf("delay with maximum jitter = %v, want %v", d, want)
 		}
 		if p = low; want == b.Last {
 			break
 		}
 	}
 	if p.Reset(); p.Take(b, 1<<64-1) != b.First {
-		t.Error("does not begin again")
+		t.Error("after Reset, the delay is not the initial delay")
 	}
 }
 
@@ -36,7 +36,7 @@ func TestPause_KeepsGrowingWhenItsBoundsChange(t *testing.T) {
 		p.Take((Bounds{time.Millisecond, time.Minute}), 0)
 	}
 	if d, want := p.Take(Bounds{time.Millisecond, time.Second}, 1<<64-1), (Bounds{time.Millisecond, time.Minute}).Last; d != want {
-		t.Errorf("%v, want %v", d, want)
+		t.Errorf("delay after the bounds changed = %v, want %v", d, want)
 	}
 }
 
@@ -45,18 +45,18 @@ func TestPause_JitterIsSpreadOverTheUpperHalf(t *testing.T) {
 		d := time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "d"))
 		random := rapid.Uint64().Draw(t, "random")
 		if got := Jitter(d, random); got < d/2 || got > d {
-			t.Errorf("%v of %v", got, d)
+			t.Errorf("Jitter(%v, %d) = %v, want between %v and %v", d, random, got, d/2, d)
 		}
 	})
 	if Jitter(2*time.Second, 1<<63) != 1500*time.Millisecond {
-		t.Error("the middle is not in the middle")
+		t.Errorf("Jitter(2s, 1<<63) = %v, want 1.5s", Jitter(2*time.Second, 1<<63))
 	}
 }
 
 func TestBounds_AfterCountsFromTheFirstFailure(t *testing.T) {
 	for failures, want := range map[int]time.Duration{1: 3, 2: 6, 3: 12, 4: 20, 1 << 30: 20} {
 		if got := (Bounds{3, 20}).After(failures); got != want {
-			t.Errorf("after %d failures: %d, want %d", failures, got, want)
+			t.Errorf("After(%d) = %d, want %d", failures, got, want)
 		}
 	}
 }

@@ -20,7 +20,8 @@ func TestTake_GrantsExactlyTheUnreservedPartToConcurrentCallers(t *testing.T) {
 	}
 	all.Wait()
 	if granted.Load() != 7000 || b.Used() != 7000 || b.Available() != 0 || b.Take(math.MaxInt) {
-		t.Errorf("granted %d, used %d, room %d", granted.Load(), b.Used(), b.Available())
+		t.Errorf("granted %d bytes, Used() = %d, Available() = %d, want 7000, 7000 and 0, with "+
+			"further Takes failing", granted.Load(), b.Used(), b.Available())
 	}
 }
 
@@ -31,14 +32,14 @@ func TestAccount_OnlyASmallOneUsesTheReserve(t *testing.T) {
 	large.Open(b)
 	small.Open(b)
 	if !large.Take(7<<20) || large.Take(1) {
-		t.Fatalf("the large account holds %d", large.Held())
+		t.Fatalf("the large account holds %d bytes, want exactly the unreserved 7 MiB", large.Held())
 	}
 	if !small.Take(Small) || small.Take(1) {
-		t.Fatalf("the small account holds %d", small.Held())
+		t.Fatalf("the small account holds %d bytes, want exactly Small", small.Held())
 	}
 	limit = 16 << 20
 	if !large.Take(1) {
-		t.Error("a higher limit has no effect")
+		t.Error("Take(1) failed after the limit was raised, want success")
 	}
 }
 
@@ -50,6 +51,6 @@ func TestAccount_CloseReturnsEverythingOnce(t *testing.T) {
 	a.Close()
 	a.Give(5000)
 	if a.Take(1) || b.Used() != 0 {
-		t.Errorf("%d bytes are used", b.Used())
+		t.Errorf("after Close, Used() = %d, want 0, with Take failing", b.Used())
 	}
 }

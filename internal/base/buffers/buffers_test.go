@@ -22,7 +22,7 @@ func TestGet_RoundsUpByAtMostAQuarter(t *testing.T) {
 			t.Fatalf("Capacity(%d) = %d, want a fixed point that is at most a quarter larger", n, capacity)
 		}
 		if other := classes[c]; c != nil && other != 0 && other != capacity {
-			t.Fatalf("the capacities %d and %d share a class", other, capacity)
+			t.Fatalf("capacities %d and %d map to the same size class, want different classes", other, capacity)
 		}
 		classes[c] = capacity
 	}
@@ -43,13 +43,13 @@ func TestGrow_KeepsTheContent(t *testing.T) {
 		piece := bytes.Repeat([]byte{byte(i)}, 13*i)
 		got = Grow(got, len(piece))
 		if room := cap(got) - len(got); room < len(piece) {
-			t.Fatalf("Grow(%d) left room for %d bytes", len(piece), room)
+			t.Fatalf("after Grow(%d), the spare capacity is only %d bytes", len(piece), room)
 		}
 		got = append(got, piece...)
 		want = append(want, piece...)
 	}
 	if !bytes.Equal(got, want) {
-		t.Error("the content changed while the buffer grew")
+		t.Error("the contents changed while the buffer grew")
 	}
 }
 
@@ -98,9 +98,9 @@ func TestPut_ExposesMisuseOnlyWithInvariants(t *testing.T) {
 		return false
 	}
 	for name, isExposed := range map[string]func(b []byte) bool{
-		"a late read":  func(b []byte) bool { return string(b) != "secret" },
-		"a second Put": func(b []byte) bool { return panics(func() { Put(b) }) },
-		"a late write": func(b []byte) bool {
+		"read after Put": func(b []byte) bool { return string(b) != "secret" },
+		"a second Put":   func(b []byte) bool { return panics(func() { Put(b) }) },
+		"write after Put": func(b []byte) bool {
 			b[0] = 'x'
 			return panics(func() { Get(cap(b)) })
 		},
@@ -109,7 +109,7 @@ func TestPut_ExposesMisuseOnlyWithInvariants(t *testing.T) {
 		b := append(Get(2*Small), "secret"...)
 		Put(b)
 		if got := isExposed(b); got != invariants.Enabled {
-			t.Errorf("%s is exposed: %v, want %v", name, got, invariants.Enabled)
+			t.Errorf("%s: detected = %v, want %v", name, got, invariants.Enabled)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (f *Files) parse(contents [][]byte) (*tls.Config, error) {
 	if f.ClientCA != "" {
 		config.ClientCAs = x509.NewCertPool()
 		if !config.ClientCAs.AppendCertsFromPEM(contents[2]) {
-			return nil, fmt.Errorf("TLS CA %s: contains no certificate in PEM format", f.ClientCA)
+			return nil, fmt.Errorf("TLS CA file %s contains no PEM certificate", f.ClientCA)
 		}
 		config.ClientAuth = tls.RequireAndVerifyClientCert
 	}

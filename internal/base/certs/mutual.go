@@ -16,7 +16,7 @@ import (
 // cluster, so the CA should be used only for nodes.
 func (c *Certificates) Mutual() (*tls.Config, error) {
 	if c.files.ClientCA == "" {
-		return nil, errors.New("TLS between nodes needs a CA certificate: set peer-tls-ca")
+		return nil, errors.New("TLS between nodes requires a CA certificate: set peer-tls-ca")
 	}
 	newest := func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		config := c.current.Load().Clone()
@@ -41,7 +41,7 @@ func (c *Certificates) Mutual() (*tls.Config, error) {
 // authentication.
 func (c *Certificates) verify(state tls.ConnectionState) error {
 	if len(state.PeerCertificates) == 0 {
-		return errors.New("the other node has presented no certificate")
+		return errors.New("the peer did not present a certificate")
 	}
 	options := x509.VerifyOptions{Roots: c.current.Load().ClientCAs, Intermediates: x509.NewCertPool()}
 	for _, cert := range state.PeerCertificates[1:] {

@@ -38,7 +38,7 @@ func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 		} else {
 			failures++
 			if failures == 2 {
-				logger.Error("the changed TLS files are invalid: the old certificates stay in use", "err", err)
+				logger.Error("the updated TLS files are invalid; still using the previous certificates", "err", err)
 			}
 		}
 		if changed {
@@ -50,9 +50,9 @@ func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 
 func (c *Certificates) warn(logger *slog.Logger) {
 	if expires := c.Expires(); time.Now().After(expires) {
-		logger.Warn("the TLS certificate has expired: clients that verify it cannot connect; replace the file",
+		logger.Warn("the TLS certificate has expired, so clients that verify it cannot connect; replace the file",
 			"expired", expires)
 	} else {
-		logger.Warn("the TLS certificate expires soon: replace the file", "expires", expires)
+		logger.Warn("the TLS certificate expires soon; replace the file", "expires", expires)
 	}
 }

@@ -90,7 +90,7 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 				return
 			}
 			if !slices.EqualFunc(got, messages, strings.Contains) {
-				t.Errorf("want the messages %q, got %q", messages, got)
+				t.Errorf("logged %q, want messages containing %q", got, messages)
 			}
 		}
 		after(30 * time.Minute)
@@ -99,11 +99,11 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 		newCert, newKey := create(t, 90*day)
 		write(t, files.Cert, newCert)
 		after(reloadInterval) // no error yet, since the key may be written next
-		after(10*reloadInterval, "the old certificates stay in use")
+		after(10*reloadInterval, "still using the previous certificates")
 		write(t, files.Key, newKey)
 		after(reloadInterval, "TLS certificates reloaded")
 		if left := time.Until(c.Expires()); left < 89*day {
-			t.Errorf("the certificate in use expires in %v", left)
+			t.Errorf("after the reload, the certificate expires in %v, want about 90 days", left)
 		}
 
 		old, oldKey := create(t, -time.Hour)

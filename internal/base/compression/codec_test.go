@@ -14,7 +14,7 @@ func FuzzCodec_DecodesWhatItEncodes(f *testing.F) {
 		value := bytes.Repeat(part[:min(len(part), 16)], int(repeats))
 		stored := codec.Encode(make([]byte, EncodeBufferLen(len(value))), value)
 		if len(stored)*MaxRatio < len(value) {
-			t.Errorf("%d bytes are stored in %d, which exceeds MaxRatio", len(value), len(stored))
+			t.Errorf("Encode compressed %d bytes to %d, which exceeds MaxRatio", len(value), len(stored))
 		}
 		plain := make([]byte, DecodedLen(stored))
 		codec.Decode(plain, stored)

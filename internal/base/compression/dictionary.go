@@ -70,17 +70,18 @@ func ReadDictionary(fs vfs.FS, path string) (*Dictionary, error) {
 
 func parseDictionary(file []byte) (*Dictionary, error) {
 	if !bytes.HasPrefix(file, []byte(dictionaryMagic)) {
-		return nil, errors.New("not a dictionary file that 'vega-client dictionary' has written")
+		return nil, errors.New("not a dictionary file; create one with 'vega-client dictionary'")
 	}
 	end := len(file) - sha256.Size
 	if end < headerBytes || sha256.Sum256(file[:end]) != [sha256.Size]byte(file[end:]) {
 		return nil, errors.New("the dictionary is corrupt or truncated: its checksum does not match")
 	}
 	if version := binary.LittleEndian.Uint32(file[len(dictionaryMagic):]); version != dictionaryVersion {
-		return nil, fmt.Errorf("the dictionary has format version %d, which needs a newer release of VegaDB", version)
+		return nil, fmt.Errorf("the dictionary uses format version %d, which requires a newer "+
+			"release of VegaDB", version)
 	}
 	if n := len(file) - framingBytes; n < MinDictionaryBytes || n > MaxDictionaryBytes {
-		return nil, fmt.Errorf("the dictionary has %d bytes, but must have %d to %d",
+		return nil, fmt.Errorf("the dictionary has %d bytes, but its size must be between %d and %d",
 			n, MinDictionaryBytes, MaxDictionaryBytes)
 	}
 	return &Dictionary{file: file}, nil

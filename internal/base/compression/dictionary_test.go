@@ -32,7 +32,7 @@ func TestDictionary_RejectsInvalidFiles(t *testing.T) {
 		"has 65537 bytes":  withChecksum(testHeader + strings.Repeat("x", MaxDictionaryBytes+1)),
 	} {
 		if _, err := parseDictionary(file); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("parseDictionary(%.30q) = %v, want an error with %q", file, err, want)
+			t.Errorf("parseDictionary(%.30q) = %v, want an error containing %q", file, err, want)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func FuzzDictionary(f *testing.F) {
 			got := make([]byte, DecodedLen(stored))
 			codec.Decode(got, stored)
 			if !bytes.Equal(got, value) {
-				t.Errorf("Decode(Encode(%q)) = %q", value, got)
+				t.Errorf("Decode(Encode(%q)) = %q, want the original value", value, got)
 			}
 		}
 	})

@@ -17,40 +17,43 @@ func (c *Server) MeasuresEach() bool {
 }
 
 func commandLogSettings(c *Server) []*Setting {
-	const cost = "Below 64 KiB, each command is measured, as with a low `slowlog-log-slower-than`."
+	const cost = "With a value below 64 KiB, each command is measured individually, as with a low " +
+		"`slowlog-log-slower-than`."
 	return []*Setting{
 		{
 			Name: "slowlog-log-slower-than", Redis: "commandlog-execution-slower-than",
 			Example: "10000", Runtime: true,
-			Help: "microseconds from which on a command is in SLOWLOG; -1 for never",
-			Detail: "From the default on, the commands of a pipeline are timed together, and their " +
-				"values are not remembered. With less, each command is timed, which costs about 0.1 µs.",
+			Help: "Record commands that take at least this many microseconds in SLOWLOG. Use -1 to disable",
+			Detail: "At or above the default, the commands in a pipeline are timed as a group and their " +
+				"values are not recorded. With a lower threshold, each command is timed individually, " +
+				"which adds about 0.1 µs per command.",
 			value: intValue(&c.SlowAfter, -1, 1<<40),
 		},
 		{
 			Name: "slowlog-max-len", Redis: "commandlog-slow-execution-max-len",
 			Example: "1000", Runtime: true,
-			Help:  "slow commands that SLOWLOG remembers",
+			Help:  "Maximum number of entries in SLOWLOG",
 			value: intValue(&c.SlowKept, 0, 100_000),
 		},
 		{
 			Name: "commandlog-request-larger-than", Example: "100000", Runtime: true,
-			Help: "bytes from which on a request is in COMMANDLOG; -1 for never", Detail: cost,
+			Help: "Record requests of at least this many bytes in COMMANDLOG. Use -1 to disable", Detail: cost,
 			value: intValue(&c.LargeRequestBytes, -1, 1<<40),
 		},
 		{
 			Name: "commandlog-large-request-max-len", Example: "1000", Runtime: true,
-			Help:  "large requests that COMMANDLOG remembers",
+			Help:  "Maximum number of large-request entries in COMMANDLOG",
 			value: intValue(&c.LargeRequestsKept, 0, 100_000),
 		},
 		{
 			Name: "commandlog-reply-larger-than", Example: "100000", Runtime: true,
-			Help: "bytes of its reply from which on a command is in COMMANDLOG; -1 for never", Detail: cost,
-			value: intValue(&c.LargeReplyBytes, -1, 1<<40),
+			Help:   "Record commands with replies of at least this many bytes in COMMANDLOG. Use -1 to disable",
+			Detail: cost,
+			value:  intValue(&c.LargeReplyBytes, -1, 1<<40),
 		},
 		{
 			Name: "commandlog-large-reply-max-len", Example: "1000", Runtime: true,
-			Help:  "commands with large replies that COMMANDLOG remembers",
+			Help:  "Maximum number of large-reply entries in COMMANDLOG",
 			value: intValue(&c.LargeRepliesKept, 0, 100_000),
 		},
 	}

@@ -11,7 +11,7 @@ func TestCommon_OnlySettingsThatNodesShouldShareAreCommon(t *testing.T) {
 	}
 	for _, own := range []string{"addr", "data-dir", "advertise-addr", "zone", "capacity", "tls-key", "users-file"} {
 		if value, ok := common[own]; ok {
-			t.Errorf("%s = %s belongs to one machine", own, value)
+			t.Errorf("Common() includes %s = %s, want machine-specific settings to be excluded", own, value)
 		}
 	}
 }

@@ -65,7 +65,8 @@ func TestFitMemory_KeepsSettingsAndStaysValid(t *testing.T) {
 			for _, s := range Settings() {
 				isSet := slices.Contains(args, "--"+s.Name)
 				if isSet && s.Get(&fitted) != s.Get(&given) {
-					t.Errorf("%v in %d MiB: %s has become %s", args, container>>20, s.Name, s.Get(&fitted))
+					t.Errorf("%v in %d MiB: FitMemory changed %s to %s, want the explicit value to be kept",
+						args, container>>20, s.Name, s.Get(&fitted))
 				}
 			}
 		}
@@ -83,6 +84,6 @@ func TestFitMemory_KeepsTheLimitsOnDataOnAPlainMachine(t *testing.T) {
 			c.MemoryLimit, c.MaxValueBytes, c.OutputLimit)
 	}
 	if got := c.BufferBase(); got != 64<<20 {
-		t.Errorf("BufferBase() = %d, want an eighth of the machine", got)
+		t.Errorf("BufferBase() = %d, want one eighth of the machine's memory", got)
 	}
 }

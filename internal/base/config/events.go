@@ -18,7 +18,7 @@ type eventsValue struct{ stringValue }
 
 func (v eventsValue) Set(text string) error {
 	if other := strings.Trim(text, AllKeyspaceEvents+"Aa"+otherEventLetters); other != "" {
-		return fmt.Errorf("%q is no class of events: use letters of %s, A for all of them, and K, E or both",
+		return fmt.Errorf("%q is not an event class: use letters from %s (or A for all of them), plus K, E or both",
 			excerpt(other), AllKeyspaceEvents)
 	}
 	set := ""

@@ -25,7 +25,7 @@ const maxFileBytes = 64 << 10
 // TestLoad_HostileFilesCostLittle.
 func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 	if len(data) > maxFileBytes {
-		return nil, fmt.Errorf("%s: %d bytes are too many for a configuration file (limit %d)",
+		return nil, fmt.Errorf("%s: the configuration file is too large (%d bytes, limit %d)",
 			path, len(data), maxFileBytes)
 	}
 	raw := map[string]any{}
@@ -63,7 +63,7 @@ func scalarText(v any) (string, error) {
 	case float64:
 		return strconv.FormatFloat(v, 'f', -1, 64), nil
 	default:
-		return "", errors.New("needs a single value, not a table, a list or a date")
+		return "", errors.New("must be a single value, not a table, list or date")
 	}
 }
 

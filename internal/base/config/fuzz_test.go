@@ -26,21 +26,21 @@ func FuzzFile(f *testing.F) {
 			files(map[string]string{"f": string(data)}))
 		runtime.ReadMemStats(&after)
 		if spent := after.TotalAlloc - before.TotalAlloc; spent > allocationCeiling {
-			t.Errorf("%d bytes of file cost %d bytes of memory", len(data), spent)
+			t.Errorf("loading a %d-byte file allocated %d bytes, want at most allocationCeiling", len(data), spent)
 		}
 		if err != nil {
 			if strings.ContainsAny(err.Error(), "\n\r") {
-				t.Errorf("error of several lines: %q", err)
+				t.Errorf("error = %q, want a single line", err)
 			}
 			return
 		}
 		if err := got.Validate(); err != nil {
-			t.Errorf("accepted what Validate refuses: %v", err)
+			t.Errorf("loadSettings returned settings that Validate rejects: %v", err)
 		}
 		for _, s := range Settings() {
 			again := got
 			if err := s.Set(&again, s.Get(&got)); err != nil || again != got {
-				t.Errorf("%s = %q does not read back: %v", s.Name, s.Get(&got), err)
+				t.Errorf("%s = %q does not round-trip through Get and Set (error: %v)", s.Name, s.Get(&got), err)
 			}
 		}
 	})
@@ -67,10 +67,10 @@ func TestLoad_HostileFilesCostLittle(t *testing.T) {
 		_, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": text}))
 		runtime.ReadMemStats(&after)
 		if spent := after.TotalAlloc - before.TotalAlloc; spent > allocationCeiling {
-			t.Errorf("%s: %d bytes of file cost %d MiB", name, len(text), spent>>20)
+			t.Errorf("%s: loading a %d-byte file allocated %d MiB, want at most 64 MiB", name, len(text), spent>>20)
 		}
 		if err != nil && len(err.Error()) > 500 {
-			t.Errorf("%s: the error has %d bytes", name, len(err.Error()))
+			t.Errorf("%s: the error is %d bytes long, want at most 500", name, len(err.Error()))
 		}
 	}
 }

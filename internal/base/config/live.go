@@ -10,7 +10,7 @@ import (
 // Errors returned by Live.Set for a setting that does not exist or cannot be changed at run time.
 var (
 	ErrUnknown = errors.New("unknown setting")
-	ErrFixed   = errors.New("cannot be changed while the server runs")
+	ErrFixed   = errors.New("cannot be changed while the server is running")
 )
 
 // Pair is a setting's name and value, as used by CONFIG GET and CONFIG SET.

@@ -29,10 +29,11 @@ func TestSet_ChangesAllPairsOrNone(t *testing.T) {
 	} {
 		name, err := l.Set(tc.pairs, nil)
 		if name != tc.name || !tc.is(err) {
-			t.Errorf("Set(%v) = %q, %v", tc.pairs, name, err)
+			t.Errorf("Set(%v) = %q, %v, want the name %q and the matching kind of error",
+				tc.pairs, name, err, tc.name)
 		}
 		if l.Current().MemoryLimit != 100<<20 {
-			t.Fatalf("Set(%v) failed and changed something all the same", tc.pairs)
+			t.Fatalf("Set(%v) failed but still changed the memory limit", tc.pairs)
 		}
 	}
 	boom := errors.New("boom")
@@ -40,7 +41,7 @@ func TestSet_ChangesAllPairsOrNone(t *testing.T) {
 		t.Error(err)
 	}
 	if l.Current().MemoryLimit != 100<<20 {
-		t.Error("a change that could not be applied was kept")
+		t.Error("Set changed the memory limit although the apply function failed")
 	}
 }
 
@@ -80,7 +81,7 @@ func TestParameters_SpeakRedisUnderRedisNames(t *testing.T) {
 		"maxmemory-policy": "noeviction", "io-threads": "0", "in-memory": "false",
 	} {
 		if v, ok := got[name]; !ok || v != want {
-			t.Errorf("%s = %q (%v), want %q", name, v, ok, want)
+			t.Errorf("%s = %q (present: %v), want %q", name, v, ok, want)
 		}
 	}
 	some := Parameters(&c, func(n string) bool { return n == "save" })

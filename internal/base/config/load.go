@@ -32,7 +32,7 @@ const FileFlag = "config"
 // AddFlags registers --config and a flag for every setting. After the flags have been parsed, call
 // Resolve to obtain the values.
 func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
-	flags.String(FileFlag, "", "TOML file of settings")
+	flags.String(FileFlag, "", "Path of a TOML configuration file")
 	shown := t.defaults()
 	for _, s := range t.Rows {
 		v := s.bind(&shown)

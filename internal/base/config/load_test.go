@@ -61,7 +61,7 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 			if usesFile := slices.ContainsFunc(append(tc.args, tc.env...), func(s string) bool {
 				return strings.Contains(s, "config") || strings.Contains(s, "CONFIG")
 			}); usesFile && (c.LogLevel != "debug" || c.MaxConnections != 7) {
-				t.Errorf("the file's other lines are lost: %+v", c)
+				t.Errorf("loadSettings() = %+v, want log-level and max-connections from the file", c)
 			}
 		})
 	}
@@ -124,9 +124,9 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 			}
 			got, err := load()
 			if err != nil {
-				t.Errorf("%s by %s: %v", s.Name, way, err)
+				t.Errorf("setting %s by %s failed: %v", s.Name, way, err)
 			} else if got != want {
-				t.Errorf("%s by %s:\n got %+v\nwant %+v", s.Name, way, got, want)
+				t.Errorf("setting %s by %s:\n got %+v\nwant %+v", s.Name, way, got, want)
 			}
 		}
 	}
@@ -153,8 +153,10 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 		want []string
 	}{
 		{name: "unknown flag", args: []string{"--memroy-limit=1g"}, want: []string{"--memroy-limit", `did you mean "memory-limit"?`}},
-		{name: "unknown flag, nothing near", args: []string{"--zzzzzzzz=1"}, want: []string{"--zzzzzzzz (see --help)"}},
-		{name: "nearly a flag that is no setting", args: []string{"--bnid=*"}, want: []string{`did you mean "bind"?`}},
+		{name: "unknown flag, no similar name",
+			args: []string{"--zzzzzzzz=1"}, want: []string{"--zzzzzzzz (see --help)"}},
+		{name: "typo in a flag that is not a setting",
+			args: []string{"--bnid=*"}, want: []string{`did you mean "bind"?`}},
 		{name: "unknown shorthand", args: []string{"-x"}, want: []string{"-x"}},
 		{name: "flag without value", args: []string{"--addr"}, want: []string{"--addr needs a value"}},
 		{name: "bad flag value", args: []string{"--fsync=sometimes"}, want: []string{"--fsync", "sometimes", "always, everysec, never"}},
@@ -167,10 +169,10 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 		{name: "bad boolean", args: []string{"--in-memory=perhaps"}, want: []string{"--in-memory", "perhaps"}},
 		{name: "bad environment value", env: []string{"VEGA_PARTITIONS=x"}, want: []string{"VEGA_PARTITIONS", `"x"`}},
 		{name: "unknown variable", env: []string{"VEGA_MEMORYLIMIT=1g"}, want: []string{"VEGA_MEMORYLIMIT", "VEGA_MEMORY_LIMIT"}},
-		{name: "a setting of Redis", args: []string{"--appendonly=yes"}, want: []string{`did you mean "fsync"?`}},
+		{name: "Redis setting", args: []string{"--appendonly=yes"}, want: []string{`did you mean "fsync"?`}},
 		{name: "nearly Redis's name", args: []string{"--max-memory=1gb"}, want: []string{`did you mean "memory-limit"?`}},
 		{name: "no risky hint", args: []string{"--min-memory2=1gb"}, want: []string{`did you mean "memory-limit"?`}},
-		{name: "a setting of Redis", args: []string{"--appendonly=x"}, want: []string{`did you mean "fsync"?`}},
+		{name: "Redis setting", args: []string{"--appendonly=x"}, want: []string{`did you mean "fsync"?`}},
 		{name: "a risky setting with one typo", args: []string{"--inmemory"}, want: []string{`did you mean "in-memory"?`}},
 		{name: "Redis's name in a file", file: "maxmemory = 1", want: []string{`did you mean "memory-limit"?`}},
 		{name: "Redis's name in a variable", env: []string{"VEGA_MAXMEMORY=1"},
@@ -180,8 +182,8 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 		{name: "table in file", file: "[addr]\nx = 1", want: []string{"f: ", "addr", "table"}},
 		{name: "list in file", file: "addr = [\"a\"]", want: []string{"f: ", "addr", "list"}},
 		{name: "syntax", file: "partitions = 8\naddr = ", want: []string{"f: line 2"}},
-		{name: "key twice", file: "partitions = 8\npartitions = 9", want: []string{"f: line 2", "partitions"}},
-		{name: "huge file", file: strings.Repeat("#\n", maxFileBytes), want: []string{"f: ", "too many"}},
+		{name: "duplicate key", file: "partitions = 8\npartitions = 9", want: []string{"f: line 2", "partitions"}},
+		{name: "huge file", file: strings.Repeat("#\n", maxFileBytes), want: []string{"f: ", "too large"}},
 		{name: "missing file", args: []string{"--config=missing"}, want: []string{"configuration file", "missing"}},
 		{name: "control characters", args: []string{"--data-dir=a\nb"}, want: []string{"--data-dir", "control"}},
 	} {
@@ -192,14 +194,14 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 			}
 			_, err := loadSettings(ServerTable(), args, tc.env, files(map[string]string{"f": tc.file}))
 			if err == nil {
-				t.Fatal("no error")
+				t.Fatal("loadSettings succeeded, want an error")
 			}
 			if strings.Contains(err.Error(), "\n") {
-				t.Errorf("more than one line: %q", err)
+				t.Errorf("error = %q, want a single line", err)
 			}
 			for _, w := range tc.want {
 				if !strings.Contains(err.Error(), w) {
-					t.Errorf("%q does not contain %q", err, w)
+					t.Errorf("error = %q, want it to contain %q", err, w)
 				}
 			}
 		})
@@ -209,7 +211,7 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 func TestLoad_MissingFileIsRecognisable(t *testing.T) {
 	if _, err := loadSettings(ServerTable(), []string{"--config=missing"}, nil,
 		files(nil)); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("%v does not wrap fs.ErrNotExist", err)
+		t.Errorf("error = %v, want it to wrap fs.ErrNotExist", err)
 	}
 }
 
@@ -235,7 +237,7 @@ func TestLoad_OriginsSayWhereEachValueCameFrom(t *testing.T) {
 	}
 	for name, want := range map[string]Origin{"addr": FromFlag, "partitions": FromEnv, "fsync": FromFile, "dir": "", "data-dir": FromDefault} {
 		if from[name] != want {
-			t.Errorf("%s is from %q, want %q", name, from[name], want)
+			t.Errorf("origin of %s = %q, want %q", name, from[name], want)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func meaning[T any](s *SettingOf[T], c *T) string {
 func limits(v value) string {
 	between := func(lo, hi string, open bool) string {
 		if open {
-			return "At least " + lo
+			return "Minimum: " + lo
 		}
 		return lo + " to " + hi
 	}

@@ -37,7 +37,7 @@ func derivedParameters() []derived {
 	}
 }
 
-var errInMemory = errors.New("this node was started with in-memory, and cannot write to a disk")
+var errInMemory = errors.New("this node was started with in-memory and cannot write to disk")
 
 // setAppendOnly handles CONFIG SET appendonly. It accepts "no" but ignores it, because clients are
 // not allowed to turn durability off.
@@ -58,7 +58,7 @@ func setSave(c *Server, text string) error {
 	words := strings.Fields(text)
 	switch {
 	case len(words)%2 != 0 || slices.ContainsFunc(words, func(w string) bool { return !digits(w) }):
-		return errors.New("needs pairs of seconds and changes")
+		return errors.New("must be pairs of seconds and changes")
 	case len(words) > 0 && c.InMemory:
 		return errInMemory
 	}
@@ -72,7 +72,7 @@ func setSave(c *Server, text string) error {
 func setOutputLimits(c *Server, text string) error {
 	words := strings.Fields(strings.ToLower(text))
 	if len(words) == 0 || len(words)%4 != 0 {
-		return errors.New("needs a class, a hard limit, a soft limit and seconds")
+		return errors.New("must be groups of a client class, a hard limit, a soft limit and seconds")
 	}
 	for group := range slices.Chunk(words, 4) {
 		hard, err := ParseSize(group[1])
@@ -82,7 +82,7 @@ func setOutputLimits(c *Server, text string) error {
 		case group[0] == "normal", group[0] == "pubsub":
 			c.OutputLimit = max(c.OutputLimit, hard)
 		case group[0] != "replica" && group[0] != "slave":
-			return fmt.Errorf("%q is not a class of clients", excerpt(group[0]))
+			return fmt.Errorf("%q is not a client class", excerpt(group[0]))
 		}
 	}
 	return nil
@@ -93,7 +93,7 @@ func setOutputLimits(c *Server, text string) error {
 // which keys have expired.
 func setImportMode(_ *Server, text string) error {
 	if !strings.EqualFold(text, "no") {
-		return errors.New("keys always expire; vega-client follow copies a running server")
+		return errors.New("key expiration cannot be suspended; to copy a running server, use vega-client follow")
 	}
 	return nil
 }

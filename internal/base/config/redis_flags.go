@@ -13,8 +13,8 @@ import (
 // addRedisFlags adds support for redis-server command lines. It makes each setting's Redis name an
 // alias for its flag, and adds --bind and --port, which set the two halves of addr.
 func (t *Table[T]) addRedisFlags(flags *pflag.FlagSet) {
-	flags.String("bind", "", "the host of addr, as in Redis")
-	flags.Uint16("port", 0, "the port of addr, as in Redis")
+	flags.String("bind", "", "Host part of addr, as in Redis")
+	flags.Uint16("port", 0, "Port part of addr, as in Redis")
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		for _, s := range t.Rows {
 			if s.Redis == name && name != "" {
@@ -31,7 +31,7 @@ func (t *Table[T]) applyBindAndPort(flags *pflag.FlagSet, c *T, from Origins) er
 		return nil
 	}
 	if flags.Changed("addr") {
-		return errors.New("--addr has a host and a port: give it without --bind and --port")
+		return errors.New("--addr sets both the host and the port: use it without --bind and --port")
 	}
 	addr := t.row("addr")
 	host, port, err := net.SplitHostPort(addr.Get(c))
@@ -45,7 +45,7 @@ func (t *Table[T]) applyBindAndPort(flags *pflag.FlagSet, c *T, from Origins) er
 		var others []string
 		host, others = BindHost(strings.Fields(flags.Lookup("bind").Value.String()))
 		if host == "" || len(others) > 0 {
-			return errors.New("--bind: give one address, or * for all")
+			return errors.New("--bind: specify one address, or * for all")
 		}
 	}
 	from[addr.Name] = FromFlag

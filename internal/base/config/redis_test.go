@@ -9,11 +9,13 @@ func TestLoad_TakesTheFlagsOfRedis(t *testing.T) {
 	c, err := loadSettings(ServerTable(),
 		strings.Fields("--port 6379 --maxmemory 2gb --maxmemory-policy allkeys-lru --unixsocketperm 770"), nil, nil)
 	if err != nil || c.Addr != "127.0.0.1:6379" || c.MemoryLimit != 2<<30 || c.Eviction != "allkeys-lru" || c.UnixSocketMode != 0o770 {
-		t.Errorf("loadSettings() = %+v, %v, want the settings of Redis's flags", c, err)
+		t.Errorf("loadSettings() = %+v, %v, want the values of the Redis flags", c, err)
 	}
 	for bind, want := range map[string]string{
 		"127.0.0.1 -::1": "127.0.0.1:7000", "::1": "[::1]:7000", "* -::*": "0.0.0.0:7000", "10.0.0.1": "10.0.0.1:7000",
-		"10.0.0.1 10.0.0.2": "--bind: give one address, or * for all", "": "--bind: give one address, or * for all",
+		"10.0.0.1 10.0.0.2": "--bind: specify one address, or * for all",
+		"": "--bind: specify one " +
+			"address, or * for all",
 	} {
 		c, err := loadSettings(ServerTable(), []string{"--allow-no-auth", "--bind", bind},
 			[]string{"VEGA_ADDR=localhost:7000"}, nil)
@@ -22,7 +24,7 @@ func TestLoad_TakesTheFlagsOfRedis(t *testing.T) {
 			got = err.Error()
 		}
 		if got != want {
-			t.Errorf("--bind %q: %s, want %s", bind, got, want)
+			t.Errorf("--bind %q: got %s, want %s", bind, got, want)
 		}
 	}
 	for args, want := range map[string]string{
@@ -62,7 +64,7 @@ func TestSet_TakesParametersOfRedisWithoutPromisingTooMuch(t *testing.T) {
 			got = Parameters(live.Current(), func(name string) bool { return name == test.name })[0].Value
 		}
 		if got != test.want {
-			t.Errorf("%s %s: %q, want %q", test.name, test.text, got, test.want)
+			t.Errorf("after CONFIG SET %s %s, the value is %q, want %q", test.name, test.text, got, test.want)
 		}
 	}
 	if _, err := NewLive(Default()).Set([]Pair{{"save", "900 1 300 10"}, {"save", ""}}, nil); err != nil {

@@ -16,16 +16,25 @@ const (
 
 <!-- Generated: go test ./internal/base/config -update -->
 
-This page lists every server setting. The defaults are safe, and most servers only need a few of the first ten.
+This page lists every server setting. The defaults are safe, and most deployments need only a few of
+the ten settings in the first table.
 
-You can give a setting as a flag ('--memory-limit 2GiB'), as an environment variable ('VEGA_MEMORY_LIMIT=2GiB'), or in a TOML file named by '--config' or 'VEGA_CONFIG' ('memory-limit = "2GiB"').
-Flags override variables, and variables override the file. Run 'vega-server config' to see the result. Settings marked *Live* can be [changed without a restart](#values),
-and some settings apply to [the whole cluster](#settings-of-the-whole-cluster).
+You can specify a setting in three ways, listed here from highest to lowest precedence:
+
+1. As a flag: '--memory-limit 2GiB'
+2. As an environment variable: 'VEGA_MEMORY_LIMIT=2GiB'
+3. In a TOML file named by '--config' or 'VEGA_CONFIG': 'memory-limit = "2GiB"'
+
+Run 'vega-server config' to print the resulting configuration. Settings marked *Live* can be
+[changed without a restart](#changing-settings-at-run-time). A separate group of
+[cluster settings](#cluster-settings) applies to all nodes.
 `
 	clusterIntroduction = `
-## Settings of the whole cluster
+## Cluster settings
 
-These are not flags. 'vega-client cluster settings' lists them, and 'vega-client cluster settings NAME VALUE' changes one on all nodes, permanently.
+Cluster settings apply to every node and are not available as flags. Run
+'vega-client cluster settings' to list them, and 'vega-client cluster settings NAME VALUE' to change
+one. Changes persist across restarts.
 
 | setting | values | default | meaning |
 | --- | --- | --- | --- |
@@ -33,12 +42,23 @@ These are not flags. 'vega-client cluster settings' lists them, and 'vega-client
 	values = `
 ## Values
 
-**Sizes** are bytes, or have a unit: 'KiB', 'MiB', 'GiB', 'kb', 'mb' and 'gb' are powers of 1024; 'k', 'm' and 'g' of 1000.
-**Durations** look like '500ms' or '1h'; a bare number is seconds. **Booleans** are 'true' or 'false', 'yes' or 'no'.
+- **Sizes** are in bytes unless they have a unit. 'KiB', 'MiB', 'GiB', 'kb', 'mb' and 'gb' are
+  powers of 1024, while 'k', 'm' and 'g' are powers of 1000.
+- **Durations** have a unit, as in '500ms' or '1h'. A number without a unit is in seconds.
+- **Booleans** can be written as 'true' and 'false', or as 'yes' and 'no'.
 
-'CONFIG SET' changes a *live* setting on [all running nodes](redis-compatibility.md#administration), each until its next start. At the Redis Cluster port, it changes only that node.
-'CONFIG REWRITE' saves the settings of each node in its '--config' file, if the directory is writable.
-Redis names work in 'CONFIG'. The server also takes [Redis flags and a redis.conf](replace-redis.md), which override variables.
+The server also accepts [Redis flags and a redis.conf file](replace-redis.md), which take precedence
+over environment variables.
+
+## Changing settings at run time
+
+Use 'CONFIG SET' to change a *Live* setting on
+[all running nodes](redis-compatibility.md#administration). Each node keeps the new value until it
+restarts. When sent to the Redis Cluster port, the command affects only the node that receives it.
+The 'CONFIG' commands accept Redis names as well as VegaDB names.
+
+To make a change permanent, run 'CONFIG REWRITE'. Each node then saves its settings to its
+'--config' file, provided that the directory is writable.
 `
 )
 
@@ -59,7 +79,7 @@ func TestDocumentation_IsWhatTheTableSays(t *testing.T) {
 // error for an invalid value. It returns "text" if the error contains no range or list.
 func allowedValues(key string) string {
 	_, err := metagroup.ChangeSetting(key, "?")
-	for _, phrase := range []string{"is not a number from ", "is not a time from ", "is not one of "} {
+	for _, phrase := range []string{"is not a number ", "is not a duration ", "is not one of "} {
 		if _, allowed, ok := strings.Cut(err.Error(), phrase); ok {
 			allowed, _, _ = strings.Cut(allowed, ", such as")
 			if list, ok := strings.CutPrefix(allowed, "["); ok {

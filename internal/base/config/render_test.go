@@ -17,7 +17,7 @@ func TestHelp_IsWhatTheTableSays(t *testing.T) {
 	golden(t, filepath.Join("testdata", "help.golden"), help)
 	for _, line := range strings.Split(help, "\n") {
 		if len(line) > 150 {
-			t.Errorf("help line of %d columns: %s", len(line), line)
+			t.Errorf("help line is %d columns wide, want at most 150: %s", len(line), line)
 		}
 	}
 }
@@ -25,11 +25,11 @@ func TestHelp_IsWhatTheTableSays(t *testing.T) {
 func TestHelp_BeginsWithTenSettingsAndHasEachSettingOnce(t *testing.T) {
 	main, others := ServerTable().Help()
 	if n := strings.Count(main, "\n  --"); n != 10 {
-		t.Errorf("the first section has %d settings:%s", n, main)
+		t.Errorf("the first section has %d settings, want 10:%s", n, main)
 	}
 	for _, s := range Settings() {
 		if n := strings.Count(main+others, "\n  --"+s.Name+" "); n != 1 {
-			t.Errorf("%s is listed %d times", s.Name, n)
+			t.Errorf("%s is listed %d times, want once", s.Name, n)
 		}
 	}
 }
@@ -62,10 +62,10 @@ func TestPrintedSettings_ReadBackToTheSame(t *testing.T) {
 	text := ServerTable().FileText(&c, Origins{"data-dir": FromFlag})
 	got, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": text}))
 	if err != nil || got != c {
-		t.Errorf("%v\n got %+v\nwant %+v\n%s", err, got, c, text)
+		t.Errorf("loading the printed settings (error: %v):\n got %+v\nwant %+v\n%s", err, got, c, text)
 	}
 	if !strings.Contains(text, "# flag") {
-		t.Error("origins are missing")
+		t.Error("the output of FileText does not show the origins")
 	}
 }
 
@@ -74,7 +74,7 @@ func TestRequirePass_IsNeitherPrintedNorQuoted(t *testing.T) {
 	c.RequirePass = "hunter2"
 	text := ServerTable().FileText(&c, nil)
 	if strings.Contains(text, "hunter2") {
-		t.Error(text)
+		t.Errorf("FileText reveals the password:\n%s", text)
 	}
 	for _, file := range []string{text, `requirepass = "hunter2\n"`, `requirepass = hunter2`, `requirepass = "hunter2`} {
 		_, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": file}))
@@ -84,6 +84,6 @@ func TestRequirePass_IsNeitherPrintedNorQuoted(t *testing.T) {
 	}
 	if _, err := loadSettings(ServerTable(), []string{"--requirepass=hunter2\n"}, nil, files(nil)); err == nil ||
 		strings.Contains(err.Error(), "hunter2") {
-		t.Errorf("as a flag: %v", err)
+		t.Errorf("loadSettings with an invalid --requirepass returned error %v, want one without the password", err)
 	}
 }

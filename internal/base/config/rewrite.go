@@ -51,7 +51,8 @@ func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, 
 		return nil, err
 	}
 	if wrong := t.Differing(&again, c); len(wrong) > 0 {
-		return nil, fmt.Errorf("%s: cannot change %s among the %d settings of this file", path, wrong[0].Name, len(names))
+		return nil, fmt.Errorf("%s: cannot update %s in this file, which contains %d settings",
+			path, wrong[0].Name, len(names))
 	}
 	return out.Bytes(), nil
 }

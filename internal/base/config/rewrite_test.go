@@ -22,16 +22,17 @@ func TestRewrite_KeepsWhatPeopleHaveWritten(t *testing.T) {
 		"fsync = \"\"\"\neverysec\"\"\" # as written\n\"max-connections\" = 500\naddr = \"127.0.0.1:8342\"\n\n# Added by CONFIG REWRITE\nidle-timeout = \"30s\"\n"
 	got, err := ServerTable().Rewrite("f", []byte(file), Default(), &c)
 	if err != nil || string(got) != want {
-		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
+		t.Errorf("Rewrite returned error %v and:\n%s\nwant:\n%s", err, got, want)
 	}
 	if err := Lookup("eviction").Set(&c, "allkeys-lru"); err != nil {
 		t.Fatal(err)
 	}
 	if got, err = ServerTable().Rewrite("f", got, Default(), &c); err != nil || string(got) != want+"eviction = \"allkeys-lru\"\n" {
-		t.Errorf("a second time: %v\n%s", err, got)
+		t.Errorf("the second Rewrite returned error %v and:\n"+
+			"%s\nwant only the eviction line to be appended", err, got)
 	}
 	if _, err := ServerTable().Rewrite("f", []byte("nonsense = 1"), Default(), &c); err == nil || !strings.Contains(err.Error(), "nonsense") {
-		t.Errorf("a damaged file: %v", err)
+		t.Errorf("Rewrite of a file with an unknown setting = %v, want an error that names the setting", err)
 	}
 }
 
@@ -55,10 +56,10 @@ func TestRewrite_RewrittenFileReadsBack(t *testing.T) {
 		}
 		got := Default()
 		if _, err := ServerTable().ApplyFile(&got, "f", text); err != nil || got != now {
-			t.Fatalf("%v: %+v, want %+v\n%s", err, got, now, text)
+			t.Fatalf("loading the rewritten file (error: %v) gave %+v, want %+v\n%s", err, got, now, text)
 		}
 		if strings.Count(string(text), "# why") != strings.Count(file, "# why") {
-			t.Fatalf("comments are missing:\n%s", text)
+			t.Fatalf("Rewrite lost some comments:\n%s", text)
 		}
 	})
 }

@@ -60,66 +60,67 @@ func clusterSettings(r *Router) []*SettingOf[Router] {
 	return []*SettingOf[Router]{
 		{
 			Name: "cluster", Example: "10.0.0.1:8342,10.0.0.2:8342",
-			Help:   "addresses of one or more nodes, separated by commas; the router learns the other nodes from them",
-			Detail: "Required. All other settings are optional.",
+			Help: "Comma-separated addresses of one or more nodes. The router discovers the other " +
+				"nodes through them",
+			Detail: "This is the only required setting.",
 			value:  stringValue{&r.Cluster, "host:port,…"},
 		},
 		{
 			Name: "cluster-user", Example: "router",
-			Help: "user name with which the router logs in to the nodes",
-			Detail: "This user must be an administrator, because the router gets the users of the cluster through it. " +
-				"The router's clients can do no more than this user.",
+			Help: "User name that the router uses to log in to the nodes",
+			Detail: "The user must be an administrator, because the router uses this login to fetch the " +
+				"cluster's users. The router's clients can never have more permissions than this user.",
 			value: stringValue{&r.ClusterUser, "name"},
 		},
 		{
 			Name: "cluster-password-file", Example: "/etc/vegadb/router.password",
-			Help:   "file with the password of cluster-user in its first line",
-			Detail: "There is no flag for the password itself, because other users of the machine could see it.",
+			Help:   "File whose first line is the password for cluster-user",
+			Detail: "The password cannot be passed as a flag, because other users on the machine could see it.",
 			value:  stringValue{&r.ClusterPasswordFile, "file"},
 		},
 		{
 			Name: "cluster-tls", Example: "true",
-			Help:  "connect to the nodes with TLS and trust the system's certificate authorities",
+			Help:  "Connect to the nodes with TLS, trusting the system's certificate authorities",
 			value: boolValue{&r.ClusterTLS},
 		},
 		{
 			Name: "cluster-tls-ca", Example: "/etc/vegadb/nodes.crt",
-			Help:  "PEM certificates of the CA that signs the nodes' certificates; turns on TLS to the nodes",
+			Help:  "PEM file with the CA certificates used to verify the nodes. Setting it enables TLS to the nodes",
 			value: stringValue{&r.ClusterTLSCA, "file"},
 		},
 		{
 			Name: "cluster-tls-cert", Example: "/etc/vegadb/router.crt",
-			Help:  "PEM certificate of the router for its connections to the nodes",
+			Help:  "PEM certificate that the router presents to the nodes",
 			value: stringValue{&r.ClusterTLSCert, "file"},
 		},
 		{
 			Name: "cluster-tls-key", Example: "/etc/vegadb/router.key",
-			Help:  "PEM private key of cluster-tls-cert",
+			Help:  "PEM private key for cluster-tls-cert",
 			value: stringValue{&r.ClusterTLSKey, "file"},
 		},
 		{
 			Name: "cluster-tls-server-name", Example: "db.example.com",
-			Help:  "name that the nodes' certificates must contain, if it is not their host name",
+			Help:  "Name to expect in the nodes' certificates, if it differs from their host names",
 			value: stringValue{&r.ClusterTLSName, "name"},
 		},
 		{
 			Name: "cluster-connections", Example: "4",
-			Help:   "connections to each node, shared by all clients",
-			Detail: "A small number is best, because requests are sent in batches.",
+			Help:   "Number of connections to each node. All clients share these connections",
+			Detail: "A small number works best, because requests on a connection are sent in batches.",
 			value:  intValue(&r.ClusterConnections, 1, 16),
 		},
 		{
 			Name: "request-timeout", Example: "2s",
-			Help: "timeout for a request without its own deadline, including retries",
-			Detail: "RESP requests have no deadline; native requests may have one. If a write " +
-				"gets no answer in time, its outcome is unknown, and the client gets that error.",
+			Help: "Timeout, including retries, for requests that do not carry their own deadline",
+			Detail: "RESP requests never carry a deadline, while native requests may. If a write times " +
+				"out, the client receives an error saying that its outcome is unknown.",
 			value: durationValue(&r.RequestTimeout, 10*time.Millisecond, 10*time.Minute),
 		},
 		{
 			Name: "max-requests", Example: "10000",
-			Help: "maximum number of requests in progress towards the cluster, over all connections",
-			Detail: "At the limit the router stops reading from " +
-				"clients until some requests are answered (backpressure).",
+			Help: "Maximum number of in-flight requests to the cluster, across all connections",
+			Detail: "When the limit is reached, the router applies backpressure: it stops reading from " +
+				"clients until some requests complete.",
 			value: intValue(&r.MaxRequests, 1, 10_000_000),
 		},
 	}
@@ -136,7 +137,7 @@ func frontRows() []*SettingOf[Router] {
 		"log-format", "log-level", "shutdown-timeout",
 	}
 	// These help texts replace the server's.
-	helps := map[string]string{"max-pipeline-bytes": "maximum size of the requests in progress from one connection"}
+	helps := map[string]string{"max-pipeline-bytes": "Maximum total size of one connection's in-flight requests"}
 	var rows []*SettingOf[Router]
 	for _, name := range names {
 		s := Lookup(name)
@@ -159,7 +160,7 @@ func frontRows() []*SettingOf[Router] {
 func (r *Router) Validate() error {
 	err := cmp.Or(
 		RouterTable().checkRows(r),
-		r.Front.checkExposure(r.ClusterUser != "", "the cluster users and the router --cluster-user"),
+		r.Front.checkExposure(r.ClusterUser != "", "--cluster-user and create users in the cluster"),
 		r.Front.checkFront(),
 	)
 	if err != nil {
@@ -167,7 +168,7 @@ func (r *Router) Validate() error {
 	}
 	addresses := r.Addresses()
 	if len(addresses) == 0 {
-		return invalid("cluster", "is empty: give the address of at least one node, --cluster host:port")
+		return invalid("cluster", "must not be empty: specify at least one node with --cluster host:port")
 	}
 	for _, a := range addresses {
 		if _, _, err := net.SplitHostPort(a); err != nil {
@@ -176,11 +177,11 @@ func (r *Router) Validate() error {
 	}
 	switch {
 	case (r.ClusterUser == "") != (r.ClusterPasswordFile == ""):
-		return errors.New("cluster-user and cluster-password-file: give both or neither")
+		return errors.New("cluster-user and cluster-password-file: set both or neither")
 	case (r.ClusterTLSCert == "") != (r.ClusterTLSKey == ""):
-		return errors.New("cluster-tls-cert and cluster-tls-key: give both or neither")
+		return errors.New("cluster-tls-cert and cluster-tls-key: set both or neither")
 	case !r.UsesTLS() && (r.ClusterTLSCert != "" || r.ClusterTLSName != ""):
-		return errors.New("cluster-tls-cert and cluster-tls-server-name: need cluster-tls or cluster-tls-ca")
+		return errors.New("cluster-tls-cert and cluster-tls-server-name: require cluster-tls or cluster-tls-ca")
 	}
 	return nil
 }

@@ -10,14 +10,14 @@ import (
 func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 	r := DefaultRouter()
 	if err := r.Validate(); err == nil || !strings.Contains(err.Error(), "--cluster") {
-		t.Errorf("without a cluster: %v", err)
+		t.Errorf("Validate() without a cluster = %v, want an error that mentions --cluster", err)
 	}
 	got, err := loadSettings(RouterTable(), []string{"--cluster", "a:1, b:2,"}, nil, files(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if a := got.Addresses(); len(a) != 2 || a[0] != "a:1" || a[1] != "b:2" {
-		t.Errorf("addresses %q", a)
+		t.Errorf("Addresses() = %q, want a:1 and b:2", a)
 	}
 }
 
@@ -41,7 +41,7 @@ func TestRouter_EveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.
 	defaults := DefaultRouter()
 	for _, s := range table.Rows {
 		if s.Get(&defaults) == s.Example {
-			t.Errorf("%s: the example is the default", s.Name)
+			t.Errorf("the example for %s equals its default, want a different value", s.Name)
 		}
 		args := routerCompanions[s.Name]
 		if s.Name != "cluster" {
@@ -49,21 +49,21 @@ func TestRouter_EveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.
 		}
 		want, err := loadSettings(table, append(args, "--"+s.Name+"="+s.Example), nil, files(nil))
 		if err != nil {
-			t.Errorf("%s as a flag: %v", s.Name, err)
+			t.Errorf("setting %s by flag failed: %v", s.Name, err)
 			continue
 		}
 		if want == defaults {
-			t.Errorf("%s changes nothing", s.Name)
+			t.Errorf("setting %s by flag had no effect", s.Name)
 		}
 		byEnv, err := loadSettings(table, args, []string{"VEGA_ROUTER_" +
 			strings.ToUpper(strings.ReplaceAll(s.Name, "-", "_")) + "=" + s.Example}, files(nil))
 		if err != nil || byEnv != want {
-			t.Errorf("%s by the environment: %v\n got %+v\nwant %+v", s.Name, err, byEnv, want)
+			t.Errorf("setting %s by environment variable (error: %v):\n got %+v\nwant %+v", s.Name, err, byEnv, want)
 		}
 		text := strings.Replace(table.FileText(&want, nil), hiddenPassword, `"`+s.Example+`"`, 1)
 		byFile, err := loadSettings(table, []string{"--config=f"}, nil, files(map[string]string{"f": text}))
 		if err != nil || byFile != want {
-			t.Errorf("%s by a file: %v\n got %+v\nwant %+v", s.Name, err, byFile, want)
+			t.Errorf("setting %s by file (error: %v):\n got %+v\nwant %+v", s.Name, err, byFile, want)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func TestRouter_MistakesAreOneLineThatNamesThem(t *testing.T) {
 	} {
 		_, err := loadSettings(RouterTable(), tc.args, tc.env, files(nil))
 		if err == nil || !strings.Contains(err.Error(), tc.want) || strings.Contains(err.Error(), "\n") {
-			t.Errorf("%s: %v, want one line with %q", tc.name, err, tc.want)
+			t.Errorf("%s: error = %v, want a single line containing %q", tc.name, err, tc.want)
 		}
 	}
 }
@@ -94,12 +94,13 @@ func TestRouter_MistakesAreOneLineThatNamesThem(t *testing.T) {
 func TestRouter_ServerAndRouterLeaveEachOthersVariablesAlone(t *testing.T) {
 	if _, err := loadSettings(ServerTable(), nil, []string{"VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_NONSENSE=1"},
 		files(nil)); err != nil {
-		t.Errorf("server: %v", err)
+		t.Errorf("loading the server's settings with router variables failed: %v", err)
 	}
 	env := []string{"VEGA_ADDR=1", "VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_SERVICE_HOST=10.0.0.1", "VEGA_ROUTER_PORT=tcp://10.0.0.1:8350"}
 	if r, err := loadSettings(RouterTable(), nil, env, files(nil)); err != nil ||
 		r.Cluster != "a:1" || r.Front.Addr != "127.0.0.1:8350" {
-		t.Errorf("router: %v, %+v", err, r)
+		t.Errorf("loading the router's settings returned error %v and %+v, want only "+
+			"VEGA_ROUTER_CLUSTER to apply", err, r)
 	}
 }
 
@@ -107,7 +108,7 @@ func TestRouter_NoRouterSettingHoldsASecret(t *testing.T) {
 	for _, s := range RouterTable().Rows {
 		for _, word := range []string{"password", "secret", "token"} {
 			if strings.Contains(s.Name, word) && !strings.HasSuffix(s.Name, "-file") {
-				t.Errorf("%s looks like a secret: CONFIG GET would show it", s.Name)
+				t.Errorf("%s appears to hold a secret, which CONFIG GET would reveal", s.Name)
 			}
 		}
 	}
@@ -139,7 +140,7 @@ func TestRouters_DocumentationIsWhatTheTableSays(t *testing.T) {
 	before, rest, ok := strings.Cut(string(text), begin)
 	_, after, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
-		t.Fatalf("%s has no place for the settings", path)
+		t.Fatalf("%s is missing the settings:begin or settings:end marker", path)
 	}
 	own := RouterTable()
 	own.Groups = []string{groupCluster}
@@ -147,7 +148,8 @@ func TestRouters_DocumentationIsWhatTheTableSays(t *testing.T) {
 	for _, s := range frontRows() {
 		shared = append(shared, "`"+s.Name+"`")
 	}
-	others := "\n### Clients and the process\n\nThese are [as in a server](configuration.md): " + strings.Join(shared, ", ") + ".\n\n"
+	others := "\n### Clients and the process\n" +
+		"\nThe following settings work [the same way as on a server](configuration.md): " + strings.Join(shared, ", ") + ".\n\n"
 	golden(t, path, before+begin+own.markdown("###")+others+end+after)
 }
 

@@ -40,93 +40,99 @@ func listenSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "addr", Example: "127.0.0.1:7000",
-			Help: "address for clients; one port serves both the native protocol and RESP",
-			Detail: "With port 0 the system chooses a free port. An address other than loopback needs " +
-				"`users-file`, `requirepass`, `tls-client-ca`, `protected-mode no` or `allow-no-auth`.",
+			Help: "Address for client connections. It serves both the native protocol and RESP",
+			Detail: "Use port 0 to let the system choose a free port. Listening on a non-loopback address " +
+				"requires `users-file`, `requirepass`, `tls-client-ca`, `protected-mode no` or `allow-no-auth`.",
 			value: stringValue{&c.Addr, "host:port"},
 		},
 		{
 			Name: "redis-cluster-addr", Example: "127.0.0.1:7003",
-			Help: "address for clients of Redis Cluster, which find the leaders themselves; none: no such port",
-			Detail: "`auto` is the port of `addr` plus 3, if that is free. Users, TLS and limits are those of " +
-				"`addr`.",
+			Help: "Address for Redis Cluster clients, which connect to leaders directly. Use none to disable it",
+			Detail: "`auto` uses the port of `addr` plus 3, if that port is free. The same users, TLS " +
+				"settings and limits apply as on `addr`.",
 			value: stringValue{&c.RedisClusterAddr, "host:port"},
 		},
 		{
 			Name: "proxy-timeout", Example: "30s", Runtime: true,
-			Help: "timeout for a request that this node forwards to another one, including retries",
-			Detail: "After a timeout, the outcome of a write is unknown. An election takes up to two seconds. " +
-				"The time behind earlier requests that make progress does not count. " +
-				"It also limits the wait for a leader on this node that makes no progress. " +
-				"Raise the setting if a single script or command runs for seconds. " +
-				"A lower value, and the wait for a leader on this node, take full effect only after a restart.",
+			Help: "Timeout, including retries, for a request that this node forwards to another node",
+			Detail: "If a write times out, its outcome is unknown. Allow for leader elections, which take " +
+				"up to two seconds, and raise the timeout if a single script or command runs for several " +
+				"seconds. Time spent queued behind earlier requests does not count while those requests " +
+				"are making progress. The timeout also limits how long a request waits for a stalled " +
+				"leader on this node. Lowering the value, or changing that wait, takes full effect only " +
+				"after a restart.",
 			value: durationValue(&c.ProxyTimeout, 10*time.Millisecond, 10*time.Minute),
 		},
 		{
 			Name: "unix-socket", Redis: "unixsocket", Example: "/run/vegadb/vega.sock",
-			Help: "path of a Unix socket for clients on this machine; empty for none",
-			Detail: "Users and limits apply, TLS does not: with `tls-client-ca` and no password, only " +
-				"`unix-socket-mode` protects it.",
+			Help: "Path of a Unix socket for local clients. Leave it empty to disable the socket",
+			Detail: "Users and limits apply to the socket, but TLS does not. If you rely on " +
+				"`tls-client-ca` instead of passwords, the socket is protected only by `unix-socket-mode`.",
 			value: stringValue{&c.UnixSocket, "file"},
 		},
 		{
 			Name: "unix-socket-mode", Redis: "unixsocketperm", Example: "770",
-			Help:  "permissions of unix-socket, as for chmod",
+			Help:  "File permissions for unix-socket, in the octal form used by chmod",
 			value: modeValue{&c.UnixSocketMode},
 		},
 		{
 			Name: "sentinel-names", Example: "mymaster,sessions", Runtime: true,
-			Help: "names, separated by commas, under which clients of Redis Sentinel find this server",
-			Detail: "See [Sentinel clients](redis-compatibility.md#sentinel-clients). Empty: `SENTINEL` is " +
-				"refused.",
+			Help: "Comma-separated master names that Redis Sentinel clients can use to find this server",
+			Detail: "If the list is empty, the `SENTINEL` command is rejected. See [Sentinel " +
+				"clients](redis-compatibility.md#sentinel-clients).",
 			value: stringValue{&c.SentinelNames, "name,…"},
 		},
 		{
 			Name: "sentinel-addr", Example: "0.0.0.0:26379",
-			Help: "address at which clients of Redis Sentinel find the master without a login; empty: no such port",
-			Detail: "It serves [addresses and events](redis-compatibility.md#sentinels-without-a-password), " +
-				"and no data. TLS is that of `addr`.",
+			Help: "Address where Redis Sentinel clients can find the master without logging in. Leave it " +
+				"empty to disable it",
+			Detail: "This port serves only [addresses and " +
+				"events](redis-compatibility.md#sentinels-without-a-password), never data. It uses the " +
+				"same TLS settings as `addr`.",
 			value: stringValue{&c.SentinelAddr, "host:port"},
 		},
 		{
 			Name: "admin-addr", Example: "127.0.0.1:7001",
-			Help:   "address for HTTP: health, metrics, statistics; empty for none",
-			Detail: "The same rule as for `addr`. But `tls-client-ca` and `protected-mode` do not apply to this port.",
-			value:  stringValue{&c.AdminAddr, "host:port"},
+			Help: `HTTP address for health checks, metrics and statistics. Use "" to disable it`,
+			Detail: "As with `addr`, a non-loopback address requires passwords or `allow-no-auth`. " +
+				"`tls-client-ca` and `protected-mode` do not apply to this port.",
+			value: stringValue{&c.AdminAddr, "host:port"},
 		},
 		{
 			Name: "admin-hosts", Example: "db1.example.com,vega",
-			Help: "host names, separated by commas, that HTTP requests to admin-addr may use",
-			Detail: "Other names are refused, to prevent DNS rebinding. IP addresses, `localhost` and the names " +
-				"in `admin-addr`, `advertise-addr` and `advertise-peer-addr` are always allowed. `/healthz` " +
-				"and `/readyz` allow all names.",
+			Help: "Comma-separated host names that HTTP requests to admin-addr are allowed to use",
+			Detail: "Requests for other host names are rejected to prevent DNS rebinding. IP addresses, " +
+				"`localhost`, and the hosts in `admin-addr`, `advertise-addr` and `advertise-peer-addr` " +
+				"are always allowed. `/healthz` and `/readyz` accept any host name.",
 			value: stringValue{&c.AdminHosts, "name,…"},
 		},
 		{
 			Name: "console", Example: ConsoleWrite, Runtime: true,
-			Help: "what the console on admin-addr may do for its users: show statistics, read data, or everything",
-			Detail: "The user's rights apply, too. Without `users-file`, everybody who can reach `admin-addr` is " +
-				"an administrator; if `tls-client-ca` is set then, `none` applies.",
+			Help: "Access level of the web console: none shows only statistics, read adds data, write allows changes",
+			Detail: "The console is served on `admin-addr`, and each user's ACL permissions also apply. " +
+				"Without `users-file`, anyone who can reach `admin-addr` is an administrator. In that " +
+				"case, setting `tls-client-ca` restricts the console to `none`.",
 			value: enumValue{&c.Console, []string{ConsoleNone, ConsoleRead, ConsoleWrite}, nil},
 		},
 		{
 			Name: "protected-mode", Example: "no",
-			Help: "no: clients on other machines need no password while no password or users are set",
-			Detail: "The container image sets `no`. Unlike `allow-no-auth`, it applies neither to other nodes " +
-				"nor to `admin-addr`.",
+			Help: "Set to no to let remote clients connect without a password while no password or users are set",
+			Detail: "The container image sets it to `no`. Unlike `allow-no-auth`, it does not affect " +
+				"`admin-addr` or connections from other nodes.",
 			value: enumValue{&c.ProtectedMode, []string{"yes", "no"}, nil},
 		},
 		{
 			Name: "image-ignore", Example: "REDIS_PASSWORD,/var/lib/redis",
-			Help:   "variables and paths of other container images that must not stop the start",
-			Detail: "See [coming from another image](replace-redis.md#coming-from-another-image).",
+			Help:   "Environment variables and paths from other container images that should not prevent startup",
+			Detail: "See [migrating from another image](replace-redis.md#coming-from-another-image).",
 			value:  stringValue{&c.ImageIgnore, "names"},
 		},
 		{
 			Name: "allow-no-auth", Example: "true",
-			Help:   "allow access without a password from other machines",
-			Detail: "They can then read and write everything, so use it only in a trusted network.",
-			value:  boolValue{&c.AllowNoAuth},
+			Help: "Allow other machines to connect without a password",
+			Detail: "Anyone who can reach the server can then read and write all data, so use this only on " +
+				"a trusted network.",
+			value: boolValue{&c.AllowNoAuth},
 		},
 	}
 }
@@ -135,99 +141,106 @@ func dataSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "data-dir", Redis: "dir", Example: "/var/lib/vegadb",
-			Help: "directory for the log and the snapshots; created if it does not exist",
-			Detail: "Only one server at a time can use it. " +
-				"See also [a directory that Redis has used](migrate.md#a-directory-that-redis-has-used).",
+			Help: "Directory for the log and snapshots. It is created if it does not exist",
+			Detail: "Only one server can use the directory at a time. See also [reusing a Redis data " +
+				"directory](migrate.md#a-directory-that-redis-has-used).",
 			value: stringValue{&c.DataDir, "dir"},
 		},
 		{
 			Name: "in-memory", Example: "true",
-			Help:  "store nothing on disk; all data is lost when the server stops",
+			Help:  "Keep data only in memory. All data is lost when the server stops",
 			value: boolValue{&c.InMemory},
 		},
 		{
 			Name: "fsync", Redis: "appendfsync", Example: FsyncEverySec,
-			Help: "when writes reach the disk: before the reply, within a second, or when the system decides",
-			Detail: "A power cut loses no acknowledged write with `always`, about a second with `everysec`, and " +
-				"all that the system had not written with `never`. If only the process dies, no policy loses " +
-				"a write.",
+			Help: "When to sync writes to disk: before replying, once per second, or when the OS decides",
+			Detail: "In a power failure, `always` loses no acknowledged writes, `everysec` loses about one " +
+				"second of writes, and `never` loses everything that the operating system had not yet " +
+				"written. If only the process crashes, no writes are lost under any policy.",
 			value: enumValue{
 				&c.Fsync, []string{FsyncAlways, FsyncEverySec, FsyncNever}, map[string]string{"no": FsyncNever},
 			},
 		},
 		{
 			Name: "partitions", Example: "16",
-			Help: "number of partitions, without automatic splits; 0: the cluster decides",
-			Detail: "Leave it out: the cluster then starts with one partition and [splits " +
-				"it](maintenance.md#split-partitions). A cluster with replicas 1 cannot split, and starts with 16. " +
-				"A standalone node keeps one partition on any machine; see [when it needs more](sizing.md#partitions). " +
-				"The number cannot be changed later.",
+			Help: "Fixed number of partitions, which disables automatic splits. Use 0 to let the cluster decide",
+			Detail: "You can usually leave this unset. The cluster then starts with one partition and " +
+				"[splits it automatically](maintenance.md#split-partitions). A cluster with `replicas` set " +
+				"to 1 cannot split, so it starts with 16 partitions. A standalone node keeps one partition " +
+				"regardless of machine size; see [when it needs more](sizing.md#partitions). The setting " +
+				"cannot be changed later.",
 			value: intValue(&c.Partitions, 0, 4096),
 		},
 		{
 			Name: "memory-limit", Redis: "maxmemory", Example: "2GiB", Runtime: true,
-			Help: "memory limit for data; above it writes fail and reads still work; 0 for none",
-			Detail: "In a container or cgroup with a memory limit, the default is up to 75 % of that limit. " +
-				"Elsewhere, the data may fill the machine's memory as far as [the memory " +
-				"budget](sizing.md#the-memory-budget) allows. A limit below 1 MiB rejects all new data. " +
-				"In a cluster, writes fail when any replica's node is above its limit.",
+			Help: "Memory limit for stored data. Above it, writes fail but reads still work. Use 0 for no limit",
+			Detail: "In a container or cgroup with a memory limit, the default is up to 75% of that limit. " +
+				"Otherwise, the data may use as much of the machine's memory as [the memory " +
+				"budget](sizing.md#the-memory-budget) allows. With a limit below 1 MiB, all new data is " +
+				"rejected. In a cluster, a write fails if any node that holds a replica of its partition " +
+				"is over its limit.",
 			value: sizeValue(&c.MemoryLimit, 1, maxSize).orZero("none"),
 		},
 		{
 			Name: "eviction", Redis: "maxmemory-policy", Example: "allkeys-lru", Runtime: true,
-			Help: "which keys to delete at the memory limit; with noeviction, writes fail instead",
-			Detail: "`allkeys-…` chooses among all keys, `volatile-…` among those that expire. `lru`: unused for " +
-				"longest; `lfu`: [used only once](decisions/0047-eviction-by-generations.md); `ttl`: next to " +
-				"expire. In a cluster, set it on all nodes.",
+			Help: "Which keys to evict at the memory limit. With noeviction, writes fail instead",
+			Detail: "The `allkeys-…` policies can evict any key, and the `volatile-…` policies evict only " +
+				"keys that have an expiration time. `lru` prefers the least recently used keys, `lfu` " +
+				"prefers keys that were [used only once](decisions/0047-eviction-by-generations.md), and " +
+				"`ttl` prefers the keys that expire soonest. In a cluster, set the policy on every node.",
 			value: enumValue{&c.Eviction, EvictionPolicies(), nil},
 		},
 		{
 			Name: "compression", Example: "true",
-			Help:  "compress values in memory, which saves memory and costs CPU time",
+			Help:  "Compress stored values, which saves memory at the cost of CPU time",
 			value: boolValue{&c.Compression},
 		},
 		{
 			Name: "compression-dictionary", Example: "/etc/vegadb/values.dict",
-			Help: "file from 'vega-client dictionary' that improves compression; turns compression on",
-			Detail: "It is read at startup. If it is missing or corrupt, the node uses the copy in its data " +
-				"directory. See [compression](compression.md).",
+			Help: "Dictionary file created by 'vega-client dictionary' to improve compression. Setting it " +
+				"enables compression",
+			Detail: "The file is read at startup. If it is missing or corrupt, the node uses the copy in " +
+				"its data directory. See [compression](compression.md).",
 			value: stringValue{&c.Dictionary, "file"},
 		},
 		{
 			Name: "keyspace-events", Redis: "notify-keyspace-events", Example: "KEA", Runtime: true,
-			Help: "changes of keys that are published to subscribers, with Redis's letters",
-			Detail: "`K`: in channels `__keyspace@0__:KEY`, `E`: in channels `__keyevent@0__:EVENT`, " +
-				"then the classes of events: `g` (DEL, EXPIRE …), `$` (strings), `l`, `s`, `h`, " +
-				"`z`, `t`, `x` (expired), `e` (evicted), or `A` for all of these; `n` (new keys), " +
-				"`o` (overwritten keys), `c` (changed types), `m` (reads of absent keys). `S`, `T`, `I`, `V`: " +
-				"in the channels `__subkey…`, with the fields of a hash. In a cluster, each node publishes the " +
-				"changes of the keys of which it has a replica, to its own subscribers.",
+			Help: "Which keyspace notifications to publish, using the same letters as Redis",
+			Detail: "`K` publishes to `__keyspace@0__:KEY` channels, and `E` publishes to " +
+				"`__keyevent@0__:EVENT` channels. The event classes are `g` (generic commands such as DEL " +
+				"and EXPIRE), `$` (strings), `l` (lists), `s` (sets), `h` (hashes), `z` (sorted sets), `t` " +
+				"(streams), `x` (expired keys) and `e` (evicted keys), or `A` for all of these. You can " +
+				"also add `n` (new keys), `o` (overwritten keys), `c` (type changes) and `m` (key misses). " +
+				"`S`, `T`, `I` and `V` publish to the `__subkey…` channels, which include hash fields. In " +
+				"a cluster, each node notifies its own subscribers about the keys for which it holds a replica.",
 			value: eventsValue{stringValue{&c.KeyspaceEvents, "letters"}},
 		},
 		{
 			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Example: "1MiB",
-			Help: "largest value of one key",
-			Detail: "It applies to a string, and to each element of a collection; a key may have 512 KiB. Each " +
-				"node checks only its own clients' writes.",
+			Help: "Maximum size of a single value",
+			Detail: "The limit applies to a string value and to each element of a collection. Key names " +
+				"are limited to 512 KiB. Each node enforces the limit only for its own clients.",
 			value: sizeValue(&c.MaxValueBytes, 1<<10, 512<<20),
 		},
 		{
 			Name: "read-consistency", Example: "linearizable", Runtime: true,
-			Help: "default consistency level of reads in a cluster",
-			Detail: "See [the levels](consistency.md). A connection or a request may choose another one. `lease` " +
-				"relies on clocks, and `linearizable` does not. A single node is always linearizable.",
+			Help: "Default consistency level for reads in a cluster",
+			Detail: "A connection or an individual request can choose a different [level](consistency.md). " +
+				"`lease` relies on clocks, while `linearizable` does not. Reads on a single node are " +
+				"always linearizable.",
 			value: enumValue{&c.ReadConsistency, ReadLevels(), nil},
 		},
 		{
 			Name: "read-max-age", Example: "200ms", Runtime: true,
-			Help:  "default maximum age of the data for reads with level bounded",
+			Help:  "Default limit on how stale the data may be for reads at the bounded consistency level",
 			value: durationValue(&c.ReadMaxAge, time.Millisecond, time.Hour),
 		},
 		{
 			Name: "sweep-budget", Example: "5ms",
-			Help:   "time spent every 100 ms on removing expired keys from memory",
-			Detail: "If many keys have expired or memory is full, it is at least 25ms. Clients never see an expired key.",
-			value:  durationValue(&c.SweepBudget, 10*time.Microsecond, 50*time.Millisecond),
+			Help: "Time to spend removing expired keys from memory in each 100 ms interval",
+			Detail: "The server spends at least 25ms when many keys have expired or memory is full. " +
+				"Clients never see expired keys, even before they are removed.",
+			value: durationValue(&c.SweepBudget, 10*time.Microsecond, 50*time.Millisecond),
 		},
 	}
 }
@@ -236,80 +249,87 @@ func peerSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "peer-addr", Example: "127.0.0.1:8344",
-			Help: "address for other nodes; auto: only if another setting needs it; none: single node without peers",
-			Detail: "`auto` listens on loopback if `cluster-secret-file`, `peer-tls-cert`, `join` or " +
-				"`advertise-peer-addr` is set. It takes the port of `addr` plus 2, or else any free port. " +
-				"Peers need the secret, certificates or `allow-no-auth`. A node with `in-memory` has no " +
-				"peers. A node with a peer address runs Raft even while it is alone, which costs more CPU.",
+			Help: "Address for connections from other nodes. auto listens only when needed, and none disables peers",
+			Detail: "`auto` listens on the loopback interface if `cluster-secret-file`, `peer-tls-cert`, " +
+				"`join` or `advertise-peer-addr` is set. It uses the port of `addr` plus 2, or any free " +
+				"port if that one is in use. Peers must authenticate with the cluster secret or with " +
+				"certificates, unless `allow-no-auth` is set. A node with `in-memory` cannot have peers. A " +
+				"node with a peer address runs Raft even while it is the only member, which uses more CPU.",
 			value: stringValue{&c.PeerAddr, "host:port"},
 		},
 		{
 			Name: "join", Example: "10.0.0.1:8344,10.0.0.2:8344",
-			Help: "peer addresses of the cluster that a new node joins; may include its own",
-			Detail: "All nodes can have the same list. If all are new, the first one creates the cluster. Later, " +
-				"a node needs the list only if all its peers have changed their addresses.",
+			Help: "Peer addresses of the cluster that a new node should join. The list may include the " +
+				"node's own address",
+			Detail: "You can give every node the same list. If all of the nodes are new, the first one in " +
+				"the list creates the cluster. Once a node has joined, it needs the list again only if all " +
+				"of its peers have changed their addresses.",
 			value: stringValue{&c.Join, "host:port,…"},
 		},
 		{
 			Name: "cluster-secret-file", Example: "/etc/vegadb/cluster.secret",
-			Help: "file with the secret that all nodes of a cluster share; created if it does not exist",
-			Detail: "It has 64 hexadecimal digits. A node with `join` needs a copy, which `vega-client cluster " +
-				"token` prints. The secret [does not encrypt](security.md#who-is-a-peer).",
+			Help: "File containing the secret shared by all nodes in the cluster. It is created if it does not exist",
+			Detail: "The secret consists of 64 hexadecimal digits. A node that uses `join` needs a copy, " +
+				"which you can print with `vega-client cluster token`. The secret authenticates nodes but " +
+				"[does not encrypt their traffic](security.md#who-is-a-peer).",
 			value: stringValue{&c.ClusterSecretFile, "file"},
 		},
 		{
 			Name: "advertise-addr", Example: "db1.example.com:8342",
-			Help:  "address at which clients reach this node, if it differs from addr",
+			Help:  "Address that clients should use to reach this node, if it differs from addr",
 			value: stringValue{&c.AdvertiseAddr, "host:port"},
 		},
 		{
 			Name: "advertise-redis-cluster-addr", Example: "db1.example.com:8345",
-			Help:  "address at which clients reach redis-cluster-addr; default: its port on the host of advertise-addr",
+			Help: "Address that Redis Cluster clients should use. Defaults to the advertise-addr host and " +
+				"the Redis Cluster port",
 			value: stringValue{&c.AdvertiseRedisClusterAddr, "host:port"},
 		},
 		{
 			Name: "advertise-peer-addr", Example: "db1.example.com:8344",
-			Help:  "address at which other nodes reach this node, if it differs from peer-addr",
+			Help:  "Address that other nodes should use to reach this node, if it differs from peer-addr",
 			value: stringValue{&c.AdvertisePeerAddr, "host:port"},
 		},
 		{
 			Name: "replicas", Example: "5",
-			Help:   "replicas of each partition, when this node creates a cluster",
-			Detail: "Later it is [a setting of the whole cluster](#settings-of-the-whole-cluster).",
+			Help:   "Number of replicas per partition. Used only when this node creates a cluster",
+			Detail: "After that, the number of replicas is a [cluster setting](#cluster-settings).",
 			value:  intValue(&c.Replicas, 1, 9),
 		},
 		{
 			Name: "name", Example: "db1",
-			Help: "name of this node in status, events, logs and commands; default: the host name",
-			Detail: "At most 64 letters, digits, `.`, `-` and `_`. " +
-				"Nodes with the same name are shown with their client port (`db1:7012`), " +
-				"or, if that is the same too, with the first digits of their id (`db1/3f2a`).",
+			Help: "Name of this node in status output, events, logs and commands. Defaults to the host name",
+			Detail: "A name has up to 64 characters, which may be letters, digits, `.`, `-` and `_`. Nodes " +
+				"that share a name are displayed with their client port (`db1:7012`) or, if the ports also " +
+				"match, with the first digits of their ID (`db1/3f2a`).",
 			value: stringValue{&c.Name, "name"},
 		},
 		{
 			Name: "zone", Example: "rack-4",
-			Help:  "failure zone of this node, such as a rack; replicas are spread over zones",
+			Help:  "Failure zone of this node, such as a rack. Replicas are spread across zones",
 			value: stringValue{&c.Zone, "name"},
 		},
 		{
 			Name: "capacity", Example: "2",
-			Help:  "weight of this node; a node with 2 gets twice as many replicas as a node with 1",
+			Help:  "Relative weight of this node. A node with capacity 2 holds twice as many replicas as one with 1",
 			value: intValue(&c.Capacity, 1, 1000),
 		},
 		{
 			Name: "peer-tls-cert", Example: "/etc/vegadb/peer.crt",
-			Help:   "PEM certificate chain of this node for its peers; reloaded when the file changes",
-			Detail: "It must be valid for both server and client use. Nodes then use mutual TLS.",
-			value:  stringValue{&c.PeerTLSCert, "file"},
+			Help: "PEM certificate chain that this node presents to its peers. It is reloaded when " +
+				"the file changes",
+			Detail: "Setting it enables mutual TLS between nodes. The certificate must be valid for both " +
+				"server and client authentication.",
+			value: stringValue{&c.PeerTLSCert, "file"},
 		},
 		{
 			Name: "peer-tls-key", Example: "/etc/vegadb/peer.key",
-			Help:  "PEM private key of peer-tls-cert",
+			Help:  "PEM private key for peer-tls-cert",
 			value: stringValue{&c.PeerTLSKey, "file"},
 		},
 		{
 			Name: "peer-tls-ca", Example: "/etc/vegadb/peers-ca.crt",
-			Help:  "PEM certificates of the CA that signs the certificates of all nodes",
+			Help:  "PEM file with the CA certificates used to verify other nodes",
 			value: stringValue{&c.PeerTLSCA, "file"},
 		},
 	}
@@ -319,43 +339,45 @@ func logSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "log-segment-bytes", Example: "256MiB",
-			Help:   "size of one file of the log",
-			Detail: "It is allocated in advance, and is larger if a value needs that.",
+			Help:   "Size of each log segment file",
+			Detail: "Segments are preallocated. A segment is made larger if necessary to fit a large value.",
 			value:  sizeValue(&c.LogSegmentBytes, 1<<20, 4<<30),
 		},
 		{
 			Name: "log-queue-bytes", Example: "128MiB",
-			Help:  "size of the queue of writes that wait for the disk; when it is full, writes get the error BUSY",
+			Help:  "Size of the queue for writes waiting on the disk. When it is full, writes fail with BUSY",
 			value: sizeValue(&c.LogQueueBytes, 1<<20, 16<<30),
 		},
 		{
 			Name: "snapshot-log-bytes", Example: "1GiB",
-			Help:   "write snapshots when the log is larger than this and larger than the data",
-			Detail: "A longer log needs more disk space and more time at the next start.",
+			Help:   "Write snapshots once the log exceeds both this size and the size of the data",
+			Detail: "A longer log uses more disk space and makes the next startup slower.",
 			value:  sizeValue(&c.SnapshotLogBytes, 1<<20, maxSize),
 		},
 		{
 			Name: "snapshot-keep", Example: "3",
-			Help:   "number of snapshots to keep of each partition",
-			Detail: "The server uses an older snapshot if the newest is damaged.",
+			Help:   "Number of snapshots to keep for each partition",
+			Detail: "If the newest snapshot is corrupt, the server falls back to an older one.",
 			value:  intValue(&c.SnapshotKeep, 1, 100),
 		},
 		{
 			Name: "snapshot-rate", Example: "50MiB",
-			Help:  "rate limit for writing snapshots, in bytes per second; 0 for no limit",
+			Help:  "Maximum rate at which snapshots are written, in bytes per second. Use 0 for no limit",
 			value: sizeValue(&c.SnapshotRate, 64<<10, maxSize).orZero("none"),
 		},
 		{
 			Name: "history", Example: "24h",
-			Help:   "how long to keep the committed changes on the disk; 0 to record none",
-			Detail: "The change feed and undo read them, and get nothing older. Use the same value on all nodes.",
-			value:  durationValue(&c.History, time.Minute, maxDuration).orZero("never"),
+			Help: "How long to keep committed changes on disk. Use 0 to disable recording",
+			Detail: "The change feed and undo read this history, and cannot go back any further. Use the " +
+				"same value on every node.",
+			value: durationValue(&c.History, time.Minute, maxDuration).orZero("never"),
 		},
 		{
 			Name: "history-disk-percent", Example: "10",
-			Help: "share of the free disk space that the change log may use; the oldest changes go first",
-			Detail: "The space of the change log itself counts as free, and that for the next snapshots does not. " +
-				"What undo needs for the last minute may take up to seven eighths.",
+			Help: "Percentage of free disk space that the change log may use. The oldest changes are removed first",
+			Detail: "In this calculation, the space used by the change log itself counts as free, but the " +
+				"space needed for the next snapshots does not. To keep the last minute of changes for " +
+				"undo, the change log may exceed this percentage and use up to seven eighths of the free space.",
 			value: intValue(&c.HistoryDiskPercent, 1, 40),
 		},
 	}
@@ -365,47 +387,48 @@ func securitySettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "auth-failures-per-minute", Example: "5",
-			Help:  "failed logins per minute from one address; then it must wait; 0 for no limit",
+			Help:  "Failed logins allowed per minute from one address before it must wait. Use 0 for no limit",
 			value: intValue(&c.AuthFailuresPerMinute, 0, 1_000_000),
 		},
 		{
 			Name: "tls-cert", Example: "/etc/vegadb/server.crt",
-			Help:   "PEM certificate chain; turns on TLS for clients; reloaded when the file changes",
-			Detail: "Connections without TLS are then rejected, unless `tls-optional` is set.",
+			Help:   "PEM certificate chain that enables TLS for clients. It is reloaded when the file changes",
+			Detail: "Once it is set, plaintext connections are rejected unless `tls-optional` is also set.",
 			value:  stringValue{&c.TLSCert, "file"},
 		},
 		{
 			Name: "tls-key", Example: "/etc/vegadb/server.key",
-			Help:  "PEM private key of tls-cert",
+			Help:  "PEM private key for tls-cert",
 			value: stringValue{&c.TLSKey, "file"},
 		},
 		{
 			Name: "tls-optional", Example: "true",
-			Help: "with tls-cert, also serve clients without TLS on the same ports",
-			Detail: "Use it to [turn on TLS without an outage](security.md#turn-on-tls-without-an-outage). " +
+			Help: "Accept plaintext connections as well as TLS connections on the client ports. Requires tls-cert",
+			Detail: "Use this to [enable TLS without downtime](security.md#turn-on-tls-without-an-outage). " +
 				"It does not apply to `admin-addr` or `peer-addr`.",
 			value: boolValue{&c.TLSOptional},
 		},
 		{
 			Name: "tls-client-ca", Example: "/etc/vegadb/clients.crt",
-			Help:  "PEM certificates of the CA that signs client certificates; clients then need one",
+			Help: "PEM file with the CA certificates used to verify clients. Setting it makes client " +
+				"certificates mandatory",
 			value: stringValue{&c.TLSClientCA, "file"},
 		},
 		{
 			Name: "tls-min-version", Example: "1.2",
-			Help:  "minimum TLS version",
+			Help:  "Minimum TLS version to accept",
 			value: enumValue{&c.TLSMinVersion, []string{"1.2", "1.3"}, nil},
 		},
 		{
 			Name: "admin-tls", Example: "true",
-			Help:   "serve HTTPS on the admin address, with tls-cert and tls-key",
-			Detail: "It applies to health checks, too. Clients need no certificate.",
+			Help:   "Serve HTTPS on admin-addr, using tls-cert and tls-key",
+			Detail: "Health checks must then use HTTPS too. Client certificates are not required on this port.",
 			value:  boolValue{&c.AdminTLS},
 		},
 		{
 			Name: "debug-endpoints", Example: "true",
-			Help:   "serve /debug/pprof on the admin address",
-			Detail: "Profiles show memory contents and slow the server down.",
+			Help:   "Serve Go profiling data at /debug/pprof on admin-addr",
+			Detail: "Profiles can reveal memory contents, and collecting them slows down the server.",
 			value:  boolValue{&c.DebugEndpoints},
 		},
 	}
@@ -418,78 +441,83 @@ func limitSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "max-connections", Redis: "maxclients", Example: "500", Runtime: true,
-			Help:   "maximum number of connections",
-			Detail: "`ulimit -n` can allow fewer; the log says so at the start.",
-			value:  intValue(&c.MaxConnections, 1, 10_000_000),
+			Help: "Maximum number of client connections",
+			Detail: "The open file limit (`ulimit -n`) may allow fewer connections. If so, the server logs " +
+				"this at startup.",
+			value: intValue(&c.MaxConnections, 1, 10_000_000),
 		},
 		{
 			Name: "max-connections-per-address", Example: "100", Runtime: true,
-			Help:  "maximum number of connections from one address; 0 for no limit",
+			Help:  "Maximum number of connections from a single address. Use 0 for no limit",
 			value: intValue(&c.MaxConnectionsPerAddress, 0, 10_000_000),
 		},
 		{
 			Name: "max-query-bytes", Redis: "client-query-buffer-limit", Example: "128MiB",
-			Help:   "maximum size of one command with all its arguments",
-			Detail: "At least `max-value-bytes` plus 64 KiB.",
+			Help:   "Maximum size of a single command, including all of its arguments",
+			Detail: "It must be at least `max-value-bytes` plus 64 KiB.",
 			value:  sizeValue(&c.MaxQueryBytes, 64<<10, 2<<30),
 		},
 		{
 			Name: "max-pipeline-bytes", Example: "16MiB",
-			Help:   "maximum input of one connection that waits for earlier commands; above it: closed",
-			Detail: "One command of up to `max-query-bytes` is not counted.",
+			Help:   "Maximum input that a connection may queue behind earlier commands before it is closed",
+			Detail: "One command of up to `max-query-bytes` does not count toward the limit.",
 			value:  sizeValue(&c.MaxPipelineBytes, 64<<10, 2<<30),
 		},
 		{
 			Name: "output-limit", Example: "32MiB", Runtime: true,
-			Help:   "maximum size of unsent replies of one connection; above it: closed",
-			Detail: "A client that reads slowly, or only after a short pipeline, is slowed down instead.",
-			value:  sizeValue(&c.OutputLimit, 64<<10, maxSize),
+			Help: "Maximum size of a connection's unsent replies. The connection is closed if it exceeds this",
+			Detail: "A client that reads slowly, or that reads only after sending a short pipeline, is " +
+				"slowed down rather than disconnected.",
+			value: sizeValue(&c.OutputLimit, 64<<10, maxSize),
 		},
 		{
 			Name: "buffer-limit", Example: "2GiB", Runtime: true,
-			Help: "memory for the requests, replies and scripts of all connections together",
-			Detail: "At least `output-limit`, and four times `max-value-bytes`. When it is used up, " +
-				"large replies wait, large requests get errors, and small requests continue.",
+			Help: "Total memory for the requests, replies and scripts of all connections",
+			Detail: "It must be at least `output-limit` and at least four times `max-value-bytes`. When " +
+				"this memory is exhausted, large replies wait and large requests fail, while small " +
+				"requests are still served.",
 			value: sizeValue(&c.BufferLimit, 1<<20, maxSize),
 		},
 		{
 			Name: "work-limit", Example: "500000000", Runtime: true,
-			Help: "elements that one command, or the writes of one transaction or script, may visit",
-			Detail: "Above it, a command fails and changes nothing. A union of 30 sets with a million members " +
-				"each visits 30 million, and other writes to the partition wait meanwhile.",
+			Help: "Maximum elements visited by one command, or by the writes of a transaction or script",
+			Detail: "A command that exceeds the limit fails without changing anything. The limit exists " +
+				"because other writes to the partition must wait while the command runs. For example, a " +
+				"union of 30 sets with a million members each visits 30 million elements.",
 			value: intValue(&c.WorkLimit, 1000, math.MaxInt32),
 		},
 		{
 			Name: "bulk-timeout", Example: "5m", Runtime: true,
-			Help: "the most extra time for a script or transaction that works through much data",
-			Detail: "It earns about a second for each MiB that it uses, in addition to `proxy-timeout` and to " +
-				"the five seconds for which other writes to its keys wait.",
+			Help: "Maximum extra time granted to a script or transaction that processes a large amount of data",
+			Detail: "A script or transaction is granted about one extra second per MiB of data that it " +
+				"uses. This time is added to `proxy-timeout` and to the five seconds that other writes to " +
+				"the same keys will wait.",
 			value: durationValue(&c.BulkTimeout, 0, 10*time.Minute),
 		},
 		{
 			Name: "handshake-timeout", Example: "10s", Runtime: true,
-			Help:  "timeout for the TLS and native handshakes and, with a users file, for the login",
+			Help:  "Timeout for the TLS and native handshakes. With a users file, it also covers the login",
 			value: durationValue(&c.HandshakeTimeout, 100*time.Millisecond, maxDuration),
 		},
 		{
 			Name: "frame-timeout", Example: "1m", Runtime: true,
-			Help:  "timeout for receiving one complete command, from its first byte",
+			Help:  "Timeout for receiving a complete command, measured from its first byte",
 			value: durationValue(&c.FrameTimeout, 100*time.Millisecond, maxDuration),
 		},
 		{
 			Name: "write-timeout", Example: "10s", Runtime: true,
-			Help:  "timeout for a client that does not read its replies",
+			Help:  "Timeout for sending replies to a client that has stopped reading",
 			value: durationValue(&c.WriteTimeout, 100*time.Millisecond, maxDuration),
 		},
 		{
 			Name: "idle-timeout", Redis: "timeout", Example: "5m", Runtime: true,
-			Help:  "timeout for a connection without commands; 0 for never",
+			Help:  "Close connections that have been idle for this long. Use 0 to keep them open",
 			value: durationValue(&c.IdleTimeout, time.Second, maxDuration).orZero("never"),
 		},
 		{
 			Name: "tcp-keepalive", Example: "1m", Runtime: true, Redis: "tcp-keepalive",
-			Help:   "idle time after which the system checks that a client is still there; 0 for never",
-			Detail: "A change applies to new connections.",
+			Help:   "Idle time before TCP keepalive probes are sent to a client. Use 0 to disable them",
+			Detail: "Changes apply only to new connections.",
 			value:  durationValue(&c.TCPKeepalive, time.Second, 9*time.Hour).orZero("never"),
 		},
 	}
@@ -499,45 +527,48 @@ func processSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "busy-reply-threshold", Redis: "lua-time-limit", Example: "5000", Runtime: true,
-			Help: "milliseconds of a script after which the node's RESP clients get BUSY; 0 for never",
-			Detail: "A slow script blocks no other command. " +
-				"Set this only for programs that notice such a script by the error BUSY, as with Redis.",
+			Help: "Reply BUSY to this node's RESP clients once a script has run for this many " +
+				"milliseconds. Use 0 to disable",
+			Detail: "Unlike in Redis, a slow script does not block other commands. Set this only for " +
+				"applications that rely on the BUSY error to detect slow scripts.",
 			value: intValue(&c.BusyAfter, 0, 1<<30),
 		},
 		{
 			Name: "io-threads", Redis: "io-threads", Example: "4",
-			Help:  "number of event loops for connections; 0 for half the number of CPUs",
+			Help:  "Number of event loops that serve connections. Use 0 for half the number of CPUs",
 			value: intValue(&c.IOThreads, 0, 1024),
 		},
 		{
 			Name: "log-format", Example: "json",
-			Help: "format of the log on standard error",
+			Help: "Format of the log messages written to standard error",
 			value: enumValue{
 				&c.LogFormat, []string{"text", "json"}, map[string]string{"legacy": "text", "logfmt": "text"},
 			},
 		},
 		{
 			Name: "otlp-endpoint", Example: "http://127.0.0.1:4318",
-			Help: "OpenTelemetry collector that gets traces; empty for none",
-			Detail: "Commands that take 100 ms or more become spans, and those that a " +
-				"client traces ([how](monitoring.md#traces)). Metrics are at `/metrics`.",
+			Help: "URL of the OpenTelemetry collector to send traces to. Leave it empty to disable tracing",
+			Detail: "The server records a span for each command that takes 100 ms or longer, and for each " +
+				"command that [a client asks to trace](monitoring.md#traces). Metrics are served " +
+				"separately, at `/metrics`.",
 			value: stringValue{&c.OTLPEndpoint, "url"},
 		},
 		{
 			Name: "trace-every", Example: "10000",
-			Help:  "with otlp-endpoint: also trace one in this number of commands; 0 for none",
+			Help:  "With otlp-endpoint, also trace a sample of one in this many commands. Use 0 to disable sampling",
 			value: intValue(&c.TraceEvery, 0, 1<<30),
 		},
 		{
 			Name: "log-level", Example: "debug", Runtime: true,
-			Help:  "minimum level of messages in the log",
+			Help:  "Minimum severity of the messages to log",
 			value: enumValue{&c.LogLevel, []string{"debug", "info", "warn", "error"}, nil},
 		},
 		{
 			Name: "shutdown-timeout", Example: "3s",
-			Help:   "time that running commands have to finish after SIGTERM",
-			Detail: "Connections that are still busy are then closed. The log is flushed in any case.",
-			value:  durationValue(&c.ShutdownTimeout, 100*time.Millisecond, 10*time.Minute),
+			Help: "How long running commands are given to finish after SIGTERM",
+			Detail: "After this time, connections that are still busy are closed. The log is always " +
+				"flushed before the server exits.",
+			value: durationValue(&c.ShutdownTimeout, 100*time.Millisecond, 10*time.Minute),
 		},
 	}
 }

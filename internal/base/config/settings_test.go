@@ -21,7 +21,7 @@ func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 	for _, s := range Settings() {
 		c := Default()
 		if err := s.Set(&c, s.Example); err != nil {
-			t.Errorf("example of %s: %v", s.Name, err)
+			t.Errorf("the example for %s is invalid: %v", s.Name, err)
 			continue
 		}
 		before := reflect.ValueOf(Default())
@@ -33,7 +33,7 @@ func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 			}
 		}
 		if len(changed) != 1 {
-			t.Errorf("%s with its example changes fields %v, want exactly one", s.Name, changed)
+			t.Errorf("setting %s to its example changed the fields %v, want exactly one", s.Name, changed)
 			continue
 		}
 		if other, ok := bound[changed[0]]; ok {
@@ -67,21 +67,21 @@ func TestSettings_TableIsWellFormed(t *testing.T) {
 			}
 			names[n] = true
 			if n != strings.ToLower(n) || strings.Contains(n, "_") {
-				t.Errorf("%s is not lower case with hyphens", n)
+				t.Errorf("the name %s is not in lower case with hyphens", n)
 			}
 			if Lookup(strings.ToUpper(n)).Name != s.Name {
-				t.Errorf("Lookup(%s) finds another setting", n)
+				t.Errorf("Lookup(%q) did not return the setting %s", strings.ToUpper(n), s.Name)
 			}
 		}
 		if !groups[s.Group] {
 			t.Errorf("%s is in an unknown group %q", s.Name, s.Group)
 		}
 		if s.Help == "" || strings.HasSuffix(s.Help, ".") {
-			t.Errorf("help of %s is empty or ends with a full stop", s.Name)
+			t.Errorf("the help text for %s is empty or ends with a period", s.Name)
 		}
 	}
 	if Lookup("no-such-setting") != nil || Lookup("") != nil {
-		t.Error("Lookup finds what is not there")
+		t.Error("Lookup of an unknown or empty name returned a setting, want nil")
 	}
 }
 
@@ -92,7 +92,7 @@ func TestSettings_NoSettingHoldsASecret(t *testing.T) {
 		for _, word := range []string{"password", "secret", "token"} {
 			if strings.Contains(s.Name+" "+s.Type(), word) && !strings.HasSuffix(s.Name, "-file") &&
 				!slices.Contains([]string{"requirepass", "acl-password-hash"}, s.Name) {
-				t.Errorf("%s looks like a secret: CONFIG GET and vega-server config would show it", s.Name)
+				t.Errorf("%s appears to hold a secret, which CONFIG GET and vega-server config would reveal", s.Name)
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func ParseSize(text string) (int64, error) {
 			return int64(b), nil
 		}
 	}
-	return 0, fmt.Errorf("%q is not a size (write 64MiB, 2GiB, 500mb or a number of bytes)", excerpt(text))
+	return 0, fmt.Errorf("%q is not a size (examples: 64MiB, 2GiB, 500mb, or a number of bytes)", excerpt(text))
 }
 
 func digits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }

@@ -34,7 +34,8 @@ func TestFormattedSizes_ReadBackExactly(t *testing.T) {
 		n := rapid.Int64Range(0, math.MaxInt64).Draw(t, "n")
 		n &^= 1<<rapid.IntRange(0, 62).Draw(t, "zeros") - 1
 		if got, err := ParseSize(FormatSize(n)); err != nil || got != n {
-			t.Fatalf("%d is written %s and read as %d, %v", n, FormatSize(n), got, err)
+			t.Fatalf("FormatSize(%d) = %s, which parses as %d, %v; want the original size",
+				n, FormatSize(n), got, err)
 		}
 	})
 }
@@ -44,7 +45,8 @@ func TestFormattedDurations_ReadBackExactly(t *testing.T) {
 		unit := rapid.SampledFrom([]time.Duration{1, time.Microsecond, time.Millisecond, time.Second, time.Minute, time.Hour}).Draw(t, "unit")
 		d := time.Duration(rapid.Int64Range(0, 5000).Draw(t, "n")) * unit
 		if got, err := parseDuration(formatDuration(d)); err != nil || got != d {
-			t.Fatalf("%d is written %s and read as %d, %v", d, formatDuration(d), got, err)
+			t.Fatalf("formatDuration(%d) = %s, which parses as %d, %v; want the original duration",
+				d, formatDuration(d), got, err)
 		}
 	})
 	for d, want := range map[time.Duration]string{

@@ -37,34 +37,35 @@ func userSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "users-file", Redis: "aclfile", Example: "/etc/vegadb/users.acl",
-			Help: "ACL file with the first users of a new cluster; a start or SIGHUP applies an edit",
-			Detail: "Without this file and `requirepass`, every client is an administrator " +
-				"until `ACL SETUSER` changes that. See [where users come from](acl.md#where-users-come-from).",
+			Help: "ACL file with the initial users of a new cluster. Edits are applied at startup or on SIGHUP",
+			Detail: "If neither this file nor `requirepass` is set, every client is an administrator until " +
+				"you change that with `ACL SETUSER`. See [where users come from](acl.md#where-users-come-from).",
 			value: stringValue{&c.UsersFile, "file"},
 		},
 		{
 			Name: "requirepass", Example: "a-long-password", Runtime: true,
-			Help: "password of the user default",
-			Detail: "It counts as a part of the users file, unless that gives `default` a password. " +
-				"`CONFIG SET requirepass` changes the password in the whole cluster. " +
-				"Other users of the machine can see a flag, so prefer the file or the environment.",
+			Help: "Password for the default user",
+			Detail: "The password is treated as part of the users file, unless that file sets its own " +
+				"password for `default`. `CONFIG SET requirepass` changes the password across the whole " +
+				"cluster. Other users on the machine can see command-line flags, so prefer the " +
+				"configuration file or an environment variable.",
 			value: passwordValue{stringValue{&c.RequirePass, "password"}},
 		},
 		{
 			Name: "acl-pubsub-default", Example: AllChannels, Runtime: true,
-			Help:  "channels of a new user or selector",
+			Help:  "Pub/Sub channel permissions that a new user or selector starts with",
 			value: enumValue{&c.ACLPubSubDefault, []string{ResetChannels, AllChannels}, nil},
 		},
 		{
 			Name: "acl-password-hash", Example: HashSHA256, Runtime: true,
-			Help: "hash for new passwords of ACL SETUSER and requirepass",
-			Detail: "`sha256` is that of Redis. Use it only for long random passwords, " +
-				"if a tool compares the hashes or Redis has to read the users.",
+			Help: "Hash algorithm for new passwords set by ACL SETUSER or requirepass",
+			Detail: "`sha256` is the algorithm that Redis uses. Choose it only if a tool compares the " +
+				"hashes or Redis must be able to read the users, and only with long random passwords.",
 			value: enumValue{&c.ACLPasswordHash, []string{HashPBKDF2, HashSHA256}, nil},
 		},
 		{
 			Name: "acllog-max-len", Example: "1000", Runtime: true,
-			Help:  "number of entries that ACL LOG keeps",
+			Help:  "Maximum number of entries in ACL LOG",
 			value: intValue(&c.ACLLogMaxLen, 0, 10_000),
 		},
 	}

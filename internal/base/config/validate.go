@@ -37,8 +37,8 @@ func (c *Server) checkNode() error {
 	case c.DataDir == "" && !c.InMemory:
 		return invalid("data-dir", "must not be empty unless in-memory is set")
 	case c.Name != NameOfHost(c.Name):
-		return invalid("name", "%q is not a name: use at most 64 letters, digits, "+
-			"'.', '-' and '_', and begin with a letter or a digit", excerpt(c.Name))
+		return invalid("name", "%q is not a valid name: use at most 64 letters, digits, '.', '-' and '_', "+
+			"and start with a letter or digit", excerpt(c.Name))
 	}
 	return nil
 }
@@ -64,10 +64,10 @@ func (c *Server) checkPeerCredentials() error {
 	usesTLS := cmp.Or(files...) != ""
 	switch {
 	case usesTLS && slices.Contains(files, ""):
-		return errors.New("peer-tls-cert, peer-tls-key and peer-tls-ca: give all three or none")
+		return errors.New("peer-tls-cert, peer-tls-key and peer-tls-ca: set all three or none")
 	case usesTLS && c.ClusterSecretFile != "":
-		return errors.New("cluster-secret-file and peer-tls-cert: " +
-			"give one of them, because certificates authenticate peers too")
+		return errors.New("cluster-secret-file and peer-tls-cert: set only one of them, because " +
+			"certificates already authenticate peers")
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (c *Server) checkPeers() error {
 	_, badPeerAddr := loopback(c.PeerAddr)
 	switch {
 	case c.Join != "" && c.InMemory:
-		return invalid("join", "a node with in-memory cannot have peers")
+		return invalid("join", "an in-memory node cannot have peers")
 	case c.Join != "" && c.PeerAddr == PeerNone:
 		return invalid("join", "a node without peers (peer-addr none) cannot join a cluster")
 	case !c.HasPeers():
@@ -110,11 +110,10 @@ func (c *Server) checkPeers() error {
 	case c.PeerAddr != PeerAuto && badPeerAddr != nil:
 		return invalid("peer-addr", "%w, auto or none", badPeerAddr)
 	case c.PeerTLSCert == "" && c.ClusterSecretFile == "" && !c.AllowNoAuth:
-		return errors.New("cluster-secret-file: missing, and peers are not authenticated: " +
-			"everyone who can reach the peer port could read and write everything; " +
-			"set it to a file, which the first node creates, " +
-			"or give --peer-tls-cert, --peer-tls-key and --peer-tls-ca, " +
-			"or --allow-no-auth if every host in the network is trusted")
+		return errors.New("cluster-secret-file: not set, so peers are not authenticated and anyone who can " +
+			"reach the peer port could read and write all data; set it to a file, which the first node " +
+			"will create, or use --peer-tls-cert, --peer-tls-key and --peer-tls-ca, or use --allow-no-auth " +
+			"if every host on the network is trusted")
 	}
 	return nil
 }
@@ -185,18 +184,19 @@ func (c *Server) checkFront() error {
 	}
 	switch {
 	case (c.TLSCert == "") != (c.TLSKey == ""):
-		return errors.New("tls-cert and tls-key: give both or neither")
+		return errors.New("tls-cert and tls-key: set both or neither")
 	case c.TLSClientCA != "" && c.TLSCert == "":
-		return errors.New("tls-client-ca: needs tls-cert and tls-key, since only TLS carries client certificates")
+		return errors.New("tls-client-ca: requires tls-cert and tls-key, because client certificates " +
+			"work only over TLS")
 	case c.TLSOptional && c.TLSCert == "":
-		return errors.New("tls-optional: needs tls-cert and tls-key")
+		return errors.New("tls-optional: requires tls-cert and tls-key")
 	case c.TLSOptional && c.TLSClientCA != "":
-		return errors.New("tls-optional and tls-client-ca: give only one of them, " +
-			"because a client without TLS would bypass the certificate check")
+		return errors.New("tls-optional and tls-client-ca: set only one of them, because a client without " +
+			"TLS would bypass the certificate check")
 	case c.AdminTLS && c.TLSCert == "":
-		return errors.New("admin-tls: needs tls-cert and tls-key")
+		return errors.New("admin-tls: requires tls-cert and tls-key")
 	case c.MaxQueryBytes < request:
-		return tooSmall("max-query-bytes: %s leaves no room for the largest value", c.MaxQueryBytes, request)
+		return tooSmall("max-query-bytes: %s is too small to receive the largest value", c.MaxQueryBytes, request)
 	case c.OutputLimit < request:
 		return tooSmall("output-limit: %s is too small to reply with the largest value", c.OutputLimit, request)
 	case c.BufferLimit < c.OutputLimit:
@@ -223,8 +223,8 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 		if local || mayBePublic {
 			return nil
 		}
-		return invalid(setting, "%s can be reached from other machines and no password is set: "+
-			"give %s, or --allow-no-auth to allow access without a password", addr, flags)
+		return invalid(setting, "%s is reachable from other machines but no password is set: use %s, or "+
+			"use --allow-no-auth to allow access without a password", addr, flags)
 	}
 	// Client certificates and protected-mode do not apply to the admin port.
 	publicAdmin := passwords || c.AllowNoAuth
@@ -241,7 +241,7 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 		err = cmp.Or(err, checkPort("admin-addr", c.AdminAddr, publicAdmin))
 	}
 	if _, port, _ := net.SplitHostPort(c.Addr); err == nil && port != "0" && c.Addr == c.AdminAddr {
-		return invalid("admin-addr", "is the same as addr (%s): they need different ports", c.Addr)
+		return invalid("admin-addr", "is the same as addr (%s): use different ports", c.Addr)
 	}
 	return err
 }

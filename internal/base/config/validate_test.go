@@ -14,27 +14,28 @@ func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *te
 	}{
 		{"peers on another machine", func(c *Server) { c.PeerAddr = "10.0.0.1:8344" }, "cluster-secret-file"},
 		{"peers on a trusted network", func(c *Server) { c.PeerAddr, c.AllowNoAuth = "10.0.0.1:8344", true }, ""},
-		{"peers who prove who they are", func(c *Server) {
+		{"peers with certificates", func(c *Server) {
 			c.PeerAddr = "10.0.0.1:8344"
 			c.PeerTLSCert = "c"
 			c.PeerTLSKey = "k"
 			c.PeerTLSCA = "a"
 		}, ""},
-		{"peers who share a secret", func(c *Server) { c.PeerAddr, c.ClusterSecretFile = "10.0.0.1:8344", "s" }, ""},
+		{"peers with a shared secret",
+			func(c *Server) { c.PeerAddr, c.ClusterSecretFile = "10.0.0.1:8344", "s" }, ""},
 		{"peers on this machine", func(c *Server) { c.PeerAddr = "127.0.0.1:8344" }, "cluster-secret-file"},
-		{"joining without a proof", func(c *Server) { c.Join = "127.0.0.1:8344" }, "cluster-secret-file"},
-		{"two proofs", func(c *Server) {
+		{"joining without credentials", func(c *Server) { c.Join = "127.0.0.1:8344" }, "cluster-secret-file"},
+		{"both a secret and certificates", func(c *Server) {
 			c.ClusterSecretFile = "s"
 			c.PeerTLSCert = "c"
 			c.PeerTLSKey = "k"
 			c.PeerTLSCA = "a"
-		}, "give one of them"},
-		{"a part of the peers' certificates", func(c *Server) { c.PeerTLSCert = "c" }, "peer-tls-cert"},
+		}, "set only one of them"},
+		{"incomplete peer TLS settings", func(c *Server) { c.PeerTLSCert = "c" }, "peer-tls-cert"},
 		{"joining without peers", func(c *Server) { c.PeerAddr, c.Join = PeerNone, "127.0.0.1:1" }, "join"},
-		{"joining what is no address", func(c *Server) { c.Join = "127.0.0.1:1,there" }, "join"},
-		{"every address, among peers", func(c *Server) { c.Addr, c.AllowNoAuth, c.PeerAddr = "0.0.0.0:1", true, "127.0.0.1:2" }, "--advertise-addr"},
-		{"every address, joining", func(c *Server) { c.Addr, c.AllowNoAuth, c.Join = ":1", true, "127.0.0.1:2" }, "--advertise-addr"},
-		{"advertising no port", func(c *Server) { c.AdvertiseAddr = "host" }, "advertise-addr"},
+		{"joining an invalid address", func(c *Server) { c.Join = "127.0.0.1:1,there" }, "join"},
+		{"wildcard address with peers", func(c *Server) { c.Addr, c.AllowNoAuth, c.PeerAddr = "0.0.0.0:1", true, "127.0.0.1:2" }, "--advertise-addr"},
+		{"wildcard address, joining", func(c *Server) { c.Addr, c.AllowNoAuth, c.Join = ":1", true, "127.0.0.1:2" }, "--advertise-addr"},
+		{"advertised address without a port", func(c *Server) { c.AdvertiseAddr = "host" }, "advertise-addr"},
 		{"loopback v4", func(c *Server) { c.Addr = "127.8.8.8:1" }, ""},
 		{"loopback v6", func(c *Server) { c.Addr = "[::1]:1" }, ""},
 		{"mapped loopback", func(c *Server) { c.Addr = "[::ffff:127.0.0.1]:1" }, ""},
@@ -55,7 +56,7 @@ func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *te
 			c.TLSKey = "k"
 			c.TLSClientCA = "ca"
 		}, refused},
-		{"TLS alone is no password", func(c *Server) { c.Addr, c.TLSCert, c.TLSKey = ":1", "c", "k" }, refused},
+		{"TLS without a password", func(c *Server) { c.Addr, c.TLSCert, c.TLSKey = ":1", "c", "k" }, refused},
 	} {
 		t.Run(tc.name, func(t *testing.T) { expect(t, tc.change, tc.want) })
 	}
@@ -66,7 +67,7 @@ func TestValidate_NameIsOneShortWord(t *testing.T) {
 		expect(t, func(c *Server) { c.Name = name }, "")
 	}
 	for _, name := range []string{"-db", "db 1", "db:7012", "db/3f2a", "dé", strings.Repeat("a", 65)} {
-		expect(t, func(c *Server) { c.Name = name }, "is not a name")
+		expect(t, func(c *Server) { c.Name = name }, "is not a valid name")
 	}
 }
 
@@ -76,7 +77,7 @@ func TestNameOfHost_IsValidForEveryHostName(t *testing.T) {
 		strings.Repeat("a", 200): strings.Repeat("a", 64),
 	} {
 		if got := NameOfHost(host); got != want {
-			t.Errorf("the host %q gets the name %q, want %q", host, got, want)
+			t.Errorf("NameOfHost(%q) = %q, want %q", host, got, want)
 		}
 	}
 }
@@ -98,7 +99,7 @@ func TestValidate_SettingsThatContradictEachOtherAreRefused(t *testing.T) {
 		{"no directory in memory", func(c *Server) { c.DataDir, c.InMemory = "", true }, ""},
 		{"certificate without key", func(c *Server) { c.TLSCert = "c" }, "tls-key"},
 		{"key without certificate", func(c *Server) { c.TLSKey = "k" }, "tls-cert"},
-		{"optional TLS without a certificate", func(c *Server) { c.TLSOptional = true }, "tls-optional: needs"},
+		{"optional TLS without a certificate", func(c *Server) { c.TLSOptional = true }, "tls-optional: requires"},
 		{"optional TLS with client certificates", func(c *Server) {
 			c.TLSCert = "c"
 			c.TLSKey = "k"
@@ -108,9 +109,9 @@ func TestValidate_SettingsThatContradictEachOtherAreRefused(t *testing.T) {
 		{"client CA without TLS", func(c *Server) { c.TLSClientCA = "ca" }, "tls-client-ca"},
 		{"query smaller than value", func(c *Server) { c.MaxQueryBytes = c.MaxValueBytes }, "max-query-bytes"},
 		{"output smaller than value", func(c *Server) { c.OutputLimit = 1 << 20 }, "output-limit"},
-		{"total output smaller than one", func(c *Server) { c.BufferLimit = c.OutputLimit - 1 }, "buffer-limit"},
-		{"number set from Go out of range", func(c *Server) { c.Partitions = -1 }, "partitions"},
-		{"word set from Go unknown", func(c *Server) { c.Fsync = "sometimes" }, "fsync"},
+		{"buffer-limit below output-limit", func(c *Server) { c.BufferLimit = c.OutputLimit - 1 }, "buffer-limit"},
+		{"out-of-range number set in code", func(c *Server) { c.Partitions = -1 }, "partitions"},
+		{"unknown word set in code", func(c *Server) { c.Fsync = "sometimes" }, "fsync"},
 		{"empty struct", func(c *Server) { *c = Server{} }, "proxy-timeout"},
 	} {
 		t.Run(tc.name, func(t *testing.T) { expect(t, tc.change, tc.want) })
@@ -126,10 +127,10 @@ func expect(t *testing.T, change func(*Server), want string) {
 	err := c.Validate()
 	switch {
 	case want == "" && err != nil:
-		t.Errorf("refused: %v", err)
+		t.Errorf("Validate() = %v, want nil", err)
 	case want != "" && err == nil:
-		t.Error("accepted")
+		t.Errorf("Validate() = nil, want an error containing %q", want)
 	case want != "" && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n")):
-		t.Errorf("error %q, want one line with %q", err, want)
+		t.Errorf("Validate() = %q, want a single line containing %q", err, want)
 	}
 }

@@ -33,7 +33,7 @@ type stringValue struct {
 
 func (v stringValue) Set(text string) error {
 	if len(text) > maxTextBytes {
-		return fmt.Errorf("%d bytes are too long (limit %d)", len(text), maxTextBytes)
+		return fmt.Errorf("the value is too long (%d bytes, limit %d)", len(text), maxTextBytes)
 	}
 	if !utf8.ValidString(text) {
 		return fmt.Errorf("%q is not valid UTF-8", excerpt(text))
@@ -135,7 +135,7 @@ func (v rangeValue[N]) checkRange(n N) error {
 	if inRange || (n == 0 && v.zeroMeans != "") {
 		return nil
 	}
-	err := fmt.Errorf("%s is outside %s to %s", v.format(n), v.format(v.min), v.format(v.max))
+	err := fmt.Errorf("%s is outside the range %s to %s", v.format(n), v.format(v.min), v.format(v.max))
 	if v.zeroMeans != "" {
 		return fmt.Errorf("%w (or 0 for %s)", err, v.zeroMeans)
 	}
@@ -175,7 +175,7 @@ func parseDuration(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil {
-		return 0, fmt.Errorf("%q is not a duration (write 500ms, 30s, 5m or 1h)", excerpt(text))
+		return 0, fmt.Errorf("%q is not a duration (examples: 500ms, 30s, 5m, 1h)", excerpt(text))
 	}
 	return d, nil
 }

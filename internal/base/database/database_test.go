@@ -47,15 +47,17 @@ func TestStoredKeys_EachBelongsToOneKey(t *testing.T) {
 		db := rapid.IntRange(0, Count-1).Draw(t, "database")
 		stored := AppendKey(nil, db, key)
 		if gotDB, got := Split(stored); gotDB != db || !bytes.Equal(got, key) {
-			t.Fatalf("key %q of database %d became %q, which is key %q of database %d", key, db, stored, got, gotDB)
+			t.Fatalf("key %q in database %d is stored as %q, which Split returns as key %q in database %d",
+				key, db, stored, got, gotDB)
 		}
 		if !bytes.HasPrefix(stored, Prefix(db)) {
-			t.Fatalf("%q does not begin with %q", stored, Prefix(db))
+			t.Fatalf("stored key %q does not start with its database's prefix %q", stored, Prefix(db))
 		}
 		any := drawKey(t)
 		ofDB, of := Split(any)
 		if again := AppendKey(nil, ofDB, of); !bytes.Equal(again, any) {
-			t.Fatalf("stored key %q is key %q of database %d, which is stored as %q", any, of, ofDB, again)
+			t.Fatalf("Split(%q) returned key %q in database %d, but AppendKey stores that key as %q",
+				any, of, ofDB, again)
 		}
 	})
 }

@@ -12,7 +12,7 @@ func TestQueue_KeepsTheOrderAndReusesItsMemory(t *testing.T) {
 	}
 	q.Remove(func(v int) bool { return v == 2 })
 	if first, last := q.Pop(), q.PopNewest(); first != 0 || last != 4 || !slices.Equal(q.Items(), []int{1, 3}) {
-		t.Errorf("%d and %d were taken, and %v are left", first, last, q.Items())
+		t.Errorf("Pop() = %d, PopNewest() = %d, Items() = %v, want 0, 4 and [1 3]", first, last, q.Items())
 	}
 	flow := func() {
 		for range 100 {
@@ -20,6 +20,6 @@ func TestQueue_KeepsTheOrderAndReusesItsMemory(t *testing.T) {
 		}
 	}
 	if n := testing.AllocsPerRun(10, flow); n != 0 || !slices.Equal(q.Items(), []int{1, 3}) {
-		t.Errorf("%v allocations, and %v are left", n, q.Items())
+		t.Errorf("cycling the queue allocated %v times and left %v, want 0 allocations and [1 3]", n, q.Items())
 	}
 }

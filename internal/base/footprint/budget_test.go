@@ -10,7 +10,8 @@ func TestBudget_LevelFollowsTheFreeHeadroom(t *testing.T) {
 		b.SetDataLimit(192 * mib)
 		b.AddTables(tables * mib)
 		if got := b.Level(); got != want || (b.Room() < 0) != (want >= Short) {
-			t.Errorf("with %d MiB, got level %d and room for %d bytes, want level %d", tables, got, b.Room(), want)
+			t.Errorf("with %d MiB of tables, Level() = %d and Available() = %d, want level %d",
+				tables, got, b.Room(), want)
 		}
 	}
 }
@@ -27,12 +28,13 @@ func TestMonitor_CountsAReservationOnceAndGarbageNever(t *testing.T) {
 		buffers = step.buffers * mib
 		limit := m.update(Sample{Runtime: 70 * mib, Live: step.live * mib, Cycles: step.cycles}, 150*mib, unlimited)
 		if m.Used() != step.want*mib || 150*mib+limit > m.Size() {
-			t.Errorf("%+v: the footprint is %d MiB, and Go's limit %d MiB", step, m.Used()/mib, limit/mib)
+			t.Errorf("%+v: Used() = %d MiB and the heap limit is %d MiB, want the expected footprint and a "+
+				"limit that fits the budget", step, m.Used()/mib, limit/mib)
 		}
 	}
 	m.update(Sample{Live: 100 * mib, Cycles: 4}, 150*mib, unlimited)
 	if got, want := m.BufferRoom(32*mib), m.Size()/16; got != want {
-		t.Errorf("an exhausted budget has %d bytes for buffers, want %d", got, want)
+		t.Errorf("BufferCapacity() of an exhausted budget = %d, want %d", got, want)
 	}
 }
 
@@ -48,11 +50,12 @@ func TestBufferRoom_LendsOnlyWhatTheDataDoesNotUse(t *testing.T) {
 		buffers = m.BufferRoom(base)
 	}
 	if buffers < 300*mib || buffers > m.Size() || m.Level() >= Short {
-		t.Errorf("the buffers got %d MiB at level %d, want most of the budget without a shortage", buffers/mib, m.Level())
+		t.Errorf("the buffers reserved %d MiB at level %d, want most of the budget without reaching Short",
+			buffers/mib, m.Level())
 	}
 	m.AddTables(10 * mib)
 	m.update(Sample{}, 10*mib, unlimited)
 	if room := m.BufferRoom(base); room >= buffers {
-		t.Errorf("the data has grown, but the buffers may keep %d of %d bytes", room, buffers)
+		t.Errorf("after the data grew, BufferCapacity() = %d, want less than %d", room, buffers)
 	}
 }

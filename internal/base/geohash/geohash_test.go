@@ -24,10 +24,10 @@ func TestPlaces_HaveTheScoresOfRedis(t *testing.T) {
 		{180, MaxLat, 13510798882111488, "bp05b5048p0"},
 	} {
 		if got := Encode(test.lon, test.lat); got != test.score {
-			t.Errorf("the score of %v %v is %d, want %d", test.lon, test.lat, got, test.score)
+			t.Errorf("Encode(%v, %v) = %d, want %d", test.lon, test.lat, got, test.score)
 		}
 		if got := Text(Decode(float64(test.score))); got != test.text {
-			t.Errorf("the geohash of %v %v is %s, want %s", test.lon, test.lat, got, test.text)
+			t.Errorf("Text of the decoded score for (%v, %v) = %s, want %s", test.lon, test.lat, got, test.text)
 		}
 	}
 }
@@ -36,17 +36,17 @@ func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(-10, 10).Draw(t, "x")
 		if got, want := sin(x), math.Sin(x); math.Abs(got-want) > 2e-16 {
-			t.Fatalf("sine: %v, want %v", got, want)
+			t.Fatalf("sin(%v) = %v, want %v", x, got, want)
 		}
 		if got, want := cos(x), math.Cos(x); math.Abs(got-want) > 2e-16 {
-			t.Fatalf("cosine: %v, want %v", got, want)
+			t.Fatalf("cos(%v) = %v, want %v", x, got, want)
 		}
 		x = rapid.Float64Range(0, 1).Draw(t, "square")
 		// Rounding errors in the square root are magnified as x approaches 1, so widen the
 		// tolerance there.
 		limit := 1e-15 + 3e-16/math.Sqrt(1-x+1e-16)
 		if got, want := arcsinRoot(x), math.Asin(math.Sqrt(x)); math.Abs(got-want) > limit*want {
-			t.Fatalf("arcsine: %v, want %v", got, want)
+			t.Fatalf("arcsinRoot(%v) = %v, want %v", x, got, want)
 		}
 	})
 }
@@ -56,8 +56,8 @@ func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
 func TestRanges_HaveAllPlacesOfAnArea(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		a := Area{Radius: rapid.Float64Range(1, 300_000).Draw(t, "radius")}
-		a.Lon = rapid.Float64Range(-170, 170).Draw(t, "centre east")
-		a.Lat = rapid.Float64Range(-70, 70).Draw(t, "centre north")
+		a.Lon = rapid.Float64Range(-170, 170).Draw(t, "center longitude")
+		a.Lat = rapid.Float64Range(-70, 70).Draw(t, "center latitude")
 		if rapid.Bool().Draw(t, "box") {
 			a = Area{Lon: a.Lon, Lat: a.Lat, Box: true, Width: a.Radius, Height: rapid.Float64Range(1, 300_000).Draw(t, "height")}
 		}
@@ -73,7 +73,8 @@ func TestRanges_HaveAllPlacesOfAnArea(t *testing.T) {
 				return
 			}
 		}
-		t.Fatalf("%v %v, score %d, is in no range of %+v", lon, lat, score, a.Ranges())
+		t.Fatalf("(%v, %v) is inside the area, but its score %d is not in any of the ranges %+v",
+			lon, lat, score, a.Ranges())
 	})
 }
 
@@ -108,14 +109,14 @@ func TestPolygon_RangesHaveAllItsPlaces(t *testing.T) {
 		if _, inside := area.Contains(Decode(float64(score))); inside {
 			found++
 			if !slices.ContainsFunc(area.Ranges(), func(r Range) bool { return r.First <= score && score < r.After }) {
-				t.Fatalf("%v is in no range of %v", p, area.Vertices)
+				t.Fatalf("%v is inside the polygon %v, but not in any of its ranges", p, area.Vertices)
 			}
 		}
 		if got, want := angle(p.Lat, p.Lon), math.Atan2(p.Lat, p.Lon); math.Abs(got-want) > 1e-14 {
-			t.Fatalf("the angle of %v is %v, want %v", p, got, want)
+			t.Fatalf("angle for %v = %v, want %v", p, got, want)
 		}
 	}
 	if found < 100 {
-		t.Errorf("only %d places were inside", found)
+		t.Errorf("only %d points were inside their polygons, want at least 100", found)
 	}
 }

@@ -6,7 +6,7 @@ func TestCheck_PanicsOnlyWhenCompiledIn(t *testing.T) {
 	Check(true, "a condition that holds is never reported")
 	defer func() {
 		if got := recover() != nil; got != Enabled {
-			t.Fatalf("a violated invariant panicked: %v, compiled in: %v", got, Enabled)
+			t.Fatalf("Check(false) panicked = %v, want %v (the value of Enabled)", got, Enabled)
 		}
 	}()
 	Check(false, "entry %d", 7)
@@ -15,6 +15,6 @@ func TestCheck_PanicsOnlyWhenCompiledIn(t *testing.T) {
 func TestCheck_AllocatesNothingWhenCompiledOut(t *testing.T) {
 	n := 1
 	if got := testing.AllocsPerRun(100, func() { Check(n == 1, "n is one") }); got != 0 {
-		t.Fatalf("a check that holds allocated %v times", got)
+		t.Fatalf("a passing Check allocated %v times, want 0", got)
 	}
 }

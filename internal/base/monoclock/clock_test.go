@@ -12,7 +12,7 @@ func TestClock_NodesTimeIsSmoothWithinTheToleranceAndFollowsTheWallClockBeyond(t
 	at := func(wall, mono, want int64) {
 		t.Helper()
 		if got := l.raise(wall, wall, mono); got != want {
-			t.Errorf("wall %d, monotonic %d: %d, want %d", wall, mono, got, want)
+			t.Errorf("at wall time %d and monotonic time %d, the clock reads %d, want %d", wall, mono, got, want)
 		}
 	}
 	at(10*hour, 0, 10*hour)
@@ -30,11 +30,11 @@ func TestClock_StampFromAWrongClockDoesNotMoveTheNodes(t *testing.T) {
 	l := Clock{Wall: func() time.Time { return start }, Start: start}
 	l.Reached(10*hour + 2*second)
 	if got := l.Now(); got != 10*hour+2*second {
-		t.Errorf("%d after a timestamp two seconds ahead", got-10*hour)
+		t.Errorf("after a timestamp 2 s ahead, Now() is %d ms ahead, want 2000", got-10*hour)
 	}
 	l.Reached(11 * hour)
 	if got := l.Now(); got != 10*hour+2*second {
-		t.Errorf("%d after a timestamp an hour ahead", got-10*hour)
+		t.Errorf("after a timestamp 1 h ahead, Now() is %d ms ahead, want it to stay at 2000", got-10*hour)
 	}
 }
 
@@ -46,7 +46,7 @@ func TestClock_ThatIsSetIsNoticedOnce(t *testing.T) {
 		mono += 100
 		wall += 100 + step.set
 		if got := l.Jumped(); got != step.want {
-			t.Errorf("step %d: jumped by %d, want %d", i, got, step.want)
+			t.Errorf("step %d: Jumped() = %d, want %d", i, got, step.want)
 		}
 	}
 }
@@ -71,13 +71,13 @@ func TestAgo_IgnoresAJumpUntilTheAgeHasPassed(t *testing.T) {
 		{"two hours behind", time.Second, -2 * time.Hour, -3 * time.Hour},
 		{"corrected again", 15 * time.Second, 0, -3 * time.Hour},
 		{"an hour after that", time.Hour, 0, -time.Hour},
-		{"set ahead for good", time.Second, 5 * time.Hour, -time.Hour},
-		{"the new time has lasted", time.Hour, 5 * time.Hour, 4 * time.Hour},
+		{"set ahead permanently", time.Second, 5 * time.Hour, -time.Hour},
+		{"an hour after the jump", time.Hour, 5 * time.Hour, 4 * time.Hour},
 	} {
 		running += step.passes
 		wrongBy = step.wrongBy
 		if got := time.Duration(c.Ago(time.Hour)-start)*time.Millisecond - running; got != step.want {
-			t.Errorf("%s: Ago(1h) is %v from the right time, want %v", step.name, got, step.want)
+			t.Errorf("%s: Ago(1h) is %v from the true time, want %v", step.name, got, step.want)
 		}
 	}
 }

@@ -68,10 +68,10 @@ func TestSwitch_TurnsOneBugOn(t *testing.T) {
 func TestMutant_NamesAreUnique(t *testing.T) {
 	for _, b := range All() {
 		if got, ok := Named(b.String()); !ok || got != b || b.String() == "" {
-			t.Errorf("Named(%q) = %d, %v, want %d, true and a name that is not empty", b, got, ok, b)
+			t.Errorf("Named(%q) = %d, %v, want %d, true and a non-empty name", b, got, ok, b)
 		}
 	}
 	if _, ok := Named("no such mutant"); ok {
-		t.Error("Named() accepts an unknown name")
+		t.Error("Named accepted an unknown name")
 	}
 }

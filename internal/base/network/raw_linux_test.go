@@ -54,12 +54,13 @@ func TestRawCalls_WriteLargerThanTheSocketsBuffersArrivesWhole(t *testing.T) {
 	rand.Read(sent)
 	go func() {
 		if n, err := c.Write(sent); n != len(sent) || err != nil {
-			t.Errorf("wrote %d bytes: %v", n, err)
+			t.Errorf("Write() = %d, %v, want %d, nil", n, err, len(sent))
 		}
 		c.Close()
 	}()
 	if got, err := io.ReadAll(WithRawCalls(other)); err != nil || !bytes.Equal(got, sent) {
-		t.Errorf("read %d bytes: %v", len(got), err)
+		t.Errorf("ReadAll() returned %d bytes and error %v, want the %d bytes that were sent",
+			len(got), err, len(sent))
 	}
 }
 
@@ -67,7 +68,7 @@ func TestRawCalls_ErrorsOfRawCallsAreThoseOfPackageNet(t *testing.T) {
 	want := func(err error, op string, cause error) {
 		t.Helper()
 		if e, ok := errors.AsType[*net.OpError](err); !ok || e.Op != op || e.Addr == nil || !errors.Is(err, cause) {
-			t.Errorf("got %v, want a failed %s: %v", err, op, cause)
+			t.Errorf("error = %v, want a *net.OpError for %s that wraps %v", err, op, cause)
 		}
 	}
 	c, other := rawPair(t)
@@ -92,6 +93,6 @@ func TestRawCalls_AllocateNothing(t *testing.T) {
 	peer := WithRawCalls(other)
 	b := make([]byte, 1)
 	if n := testing.AllocsPerRun(100, func() { c.Write(b); peer.Read(b) }); n != 0 {
-		t.Errorf("%v allocations for a write and a read", n)
+		t.Errorf("a write and a read allocated %v times, want 0", n)
 	}
 }

@@ -23,7 +23,7 @@ func TestRaise_ChangesAllThreadsUnlessTheOperatorHasChosenASlack(t *testing.T) {
 					started.Done()
 					<-check
 					if got := current(); got != want {
-						t.Errorf("a thread that started %s Raise has the slack %v, want %v", when, got, want)
+						t.Errorf("a thread started %s Raise has a timer slack of %v, want %v", when, got, want)
 					}
 				})
 			}

@@ -19,7 +19,7 @@ func TestAlignedClock_PeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testin
 		} {
 			time.Sleep(c.busy)
 			if <-p.Next(c.period); p() != c.want {
-				t.Errorf("woken at %v, want %v", p(), c.want)
+				t.Errorf("Next fired at %v, want %v", p(), c.want)
 			}
 		}
 	})

@@ -23,7 +23,8 @@ func TestParallel_KeepsItsLimitAndEndsAtTheFirstError(t *testing.T) {
 			return ctx.Err()
 		})
 		if err != failure || begun.Load() != 3 {
-			t.Errorf("%d calls have begun, and the error is %v", begun.Load(), err)
+			t.Errorf("Parallel started %d calls and returned %v, want 3 calls and the first failure",
+				begun.Load(), err)
 		}
 	})
 }

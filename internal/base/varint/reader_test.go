@@ -17,7 +17,8 @@ func FuzzReader_ReadsWholeMessagesAndRefusesCutOnes(f *testing.F) {
 			r := Reader{Unread: message[:end]}
 			same := r.Byte() == 7 && r.Number() == number && r.Signed() == signed && string(r.Bytes()) == text
 			if whole := end == len(message); r.Failed == whole || (whole && !same) || len(r.Unread) > 0 {
-				t.Fatalf("%d bytes of %x: %+v", end, message, r)
+				t.Fatalf("after reading the first %d bytes of %x, the reader is %+v, want only the whole "+
+					"message to decode", end, message, r)
 			}
 		}
 	})

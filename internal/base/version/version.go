@@ -21,9 +21,9 @@ const Release = "0.4.0-dev"
 // ErrDevelopmentFormat is returned for a data directory, backup or archive whose format name
 // predates the first release. The version numbers of those formats are not comparable with current
 // ones.
-var ErrDevelopmentFormat = errors.New("written by a development build from before the first release, " +
-	"whose formats this program does not read: " +
-	"copy the data with 'vega-client dump' of that build and 'vega-client load' of this one")
+var ErrDevelopmentFormat = errors.New("written by a development build that predates the first release, in " +
+	"a format that this build cannot read: copy the data by running 'vega-client dump' from that build and " +
+	"'vega-client load' from this one")
 
 // commit can be set by the linker. It is used when the go command has not recorded a commit, for
 // example in a git worktree or in a container without the repository:

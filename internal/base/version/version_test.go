@@ -13,7 +13,7 @@ func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 		want string
 	}{
 		"from a repository": {debug.BuildInfo{Main: own, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}}}, "0123456789ab"},
-		"with other files": {
+		"with local changes": {
 			debug.BuildInfo{Main: own, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}, {Key: "vcs.modified", Value: "true"}}},
 			"0123456789ab.modified",
 		},
@@ -29,7 +29,7 @@ func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 		"without a repository": {debug.BuildInfo{Main: own}, ""},
 	} {
 		if got := commitOf(&test.info); got != test.want {
-			t.Errorf("%s: %q, want %q", name, got, test.want)
+			t.Errorf("%s: commitOf() = %q, want %q", name, got, test.want)
 		}
 	}
 }
@@ -48,10 +48,10 @@ func TestBuild_NamesTheExecutableUnlessTheSourcesAreKnown(t *testing.T) {
 		{debug.BuildInfo{Main: debug.Module{Path: module, Version: "v" + Release}}, "", ""},
 	} {
 		if got := nameOf(&test.info, test.linked, func() string { return "SUM" }); got != Release+test.want {
-			t.Errorf("%s, want %s", got, Release+test.want)
+			t.Errorf("nameOf() = %s, want %s", got, Release+test.want)
 		}
 	}
 	if sum := executableSum(); len(sum) != 8 {
-		t.Errorf("the checksum of this test is %q", sum)
+		t.Errorf("executableSum() = %q, want 8 digits", sum)
 	}
 }

@@ -17,12 +17,12 @@ func TestCacheID_SurvivesALockButNotACopy(t *testing.T) {
 	}
 	first := idAtStart()
 	if second := idAtStart(); first == "" || second != first {
-		t.Errorf("CacheID = %q and then %q, want the same id twice", first, second)
+		t.Errorf("CacheID = %q and then %q, want the same non-empty ID twice", first, second)
 	}
 	if err := ReplaceFile(OS(), name, ""); err != nil {
 		t.Fatal(err)
 	}
 	if idAtStart() == first {
-		t.Errorf("CacheID of a copy = %q, want another id than that of the original", first)
+		t.Errorf("CacheID of a copy = %q, want it to differ from the original's", first)
 	}
 }

@@ -24,7 +24,7 @@ func (m *Mem) CrashClone(rng *rand.Rand) *Mem {
 }
 
 // ErrPowerCut is wrapped by the error from every operation on a [Mem] after [Mem.CutPower].
-var ErrPowerCut = errors.New("the power of this disk was cut")
+var ErrPowerCut = errors.New("the disk has lost power")
 
 // CutPower is like [Mem.CrashClone], but also makes all later operations on m and its open files
 // fail.

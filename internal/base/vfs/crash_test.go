@@ -39,7 +39,8 @@ func TestCrash_KeepsSyncedContents(t *testing.T) {
 	clones(m, 200, func(c *Mem) {
 		got := []byte(read(t, c, "/d/a"))
 		if len(got) < 2000 || !bytes.Equal(got[:1000], bytes.Repeat([]byte("s"), 1000)) {
-			t.Fatalf("synced bytes are gone: %d bytes left", len(got))
+			t.Fatalf("after the crash, the file has %d bytes, want at least 2000 with the "+
+				"first 1000 unchanged", len(got))
 		}
 	})
 }
@@ -63,7 +64,8 @@ func TestCrash_TearsUnsyncedWritesAtSectors(t *testing.T) {
 			inSector := bytes.Count(got[off:off+sectorBytes], []byte("x"))
 			want := max(0, min(2300, off+sectorBytes)-max(300, off))
 			if inSector != 0 && inSector != want {
-				t.Fatalf("the sector at %d holds %d of %d bytes: sectors are not torn", off, inSector, want)
+				t.Fatalf("the sector at %d holds %d of the %d bytes written to it, want all or none",
+					off, inSector, want)
 			}
 		}
 		switch {
@@ -113,10 +115,10 @@ func TestCutPower_KeepsEverySyncThatSucceeded(t *testing.T) {
 		<-begun
 		left := m.CutPower(nil)
 		if err := <-end; !errors.Is(err, ErrPowerCut) {
-			t.Errorf("the writer ended with: %v", err)
+			t.Errorf("the writer stopped with error %v, want ErrPowerCut", err)
 		}
 		if got := len(read(t, left, "/d/a")); got != synced {
-			t.Fatalf("%d bytes were synced, %d are left", synced, got)
+			t.Fatalf("the clone has %d bytes, want the %d that were synced", got, synced)
 		}
 	}
 }
@@ -142,7 +144,7 @@ func TestCutPower_NothingWorksAfterCutPower(t *testing.T) {
 		"sync":    func(FS) error { return f.Sync() },
 	} {
 		if err := do(m); !errors.Is(err, ErrPowerCut) {
-			t.Errorf("%s after the power cut returned %v, want ErrPowerCut", name, err)
+			t.Errorf("%s after CutPower returned %v, want ErrPowerCut", name, err)
 		}
 	}
 	must(t, left.MkdirAll("/d")) // the clone is fully usable
@@ -161,7 +163,7 @@ func TestCrash_ForgetsNamesThatWereNotSynced(t *testing.T) {
 		names, err := c.List("/d")
 		must(t, err)
 		if slices.Contains(names, "kept") == slices.Contains(names, "renamed") {
-			t.Fatalf("half a rename: %v", names)
+			t.Fatalf("List() = %v, want exactly one of the renamed file's old and new names", names)
 		}
 		seen[fmt.Sprint(names)] = true
 	})
@@ -173,7 +175,7 @@ func TestCrash_ForgetsNamesThatWereNotSynced(t *testing.T) {
 		names, err := c.List("/d")
 		must(t, err)
 		if !slices.Equal(names, []string{"created", "renamed"}) {
-			t.Fatalf("synced names: %v", names)
+			t.Fatalf("after SyncDir, List() = %v, want [created renamed]", names)
 		}
 	})
 }
@@ -189,7 +191,7 @@ func TestCrash_OfARemovalBringsTheFileBackOrNot(t *testing.T) {
 	must(t, m.SyncDir("/"))
 	must(t, m.Remove("/d/a"))
 	if got := read(t, m.CrashClone(nil), "/d/a"); got != "contents" {
-		t.Fatalf("read %q", got)
+		t.Fatalf(`after a crash that lost the removal, the file contains %q, want "contents"`, got)
 	}
 	gone := 0
 	clones(m, 50, func(c *Mem) {
@@ -198,7 +200,7 @@ func TestCrash_OfARemovalBringsTheFileBackOrNot(t *testing.T) {
 		}
 	})
 	if gone == 0 || gone == 51 {
-		t.Fatalf("gone in %d of 51 clones", gone)
+		t.Fatalf("the file is missing from %d of 51 clones, want some but not all", gone)
 	}
 }
 
@@ -208,12 +210,12 @@ func TestCrash_OfADirectoryThatWasNotSynced(t *testing.T) {
 	write(t, m, "/x/y/a", "1")
 	must(t, m.SyncDir("/x/y"))
 	if names, err := m.CrashClone(nil).List("/"); err != nil || len(names) != 0 {
-		t.Fatalf("the strictest crash keeps %v, %v", names, err)
+		t.Fatalf("after the strictest crash, List(/) = %v, %v, want an empty directory", names, err)
 	}
 	must(t, m.SyncDir("/x"))
 	must(t, m.SyncDir("/"))
 	if names, err := m.CrashClone(nil).List("/x/y"); err != nil || len(names) != 1 {
-		t.Fatalf("after syncing every directory: %v, %v", names, err)
+		t.Fatalf("after syncing every directory, List(/x/y) = %v, %v, want one file", names, err)
 	}
 }
 
@@ -226,11 +228,11 @@ func TestCrash_ClonesAreIndependentAndRepeatable(t *testing.T) {
 	two := m.CrashClone(rand.New(rand.NewSource(7)))
 	before := read(t, two, "/d/a")
 	if read(t, one, "/d/a") != before {
-		t.Fatal("the same seed gave another clone")
+		t.Fatal("two clones with the same seed differ")
 	}
 	write(t, one, "/d/a", "changed")
 	if read(t, two, "/d/a") != before || read(t, m, "/d/a") == "changed" {
-		t.Fatal("a clone shares memory")
+		t.Fatal("writing to a clone changed another clone or the original")
 	}
 }
 
@@ -292,7 +294,7 @@ func TestMem_IsAFileSystemWhateverTheOrder(t *testing.T) {
 					}
 					got := make([]byte, len(want)+1)
 					if n, _ := g.ReadAt(got, 0); n != len(want) || !bytes.Equal(got[:n], want) {
-						t.Fatalf("%s: %d bytes, want %d", what, n, len(want))
+						t.Fatalf("%s: the file's %d bytes differ from the model's %d bytes", what, n, len(want))
 					}
 					g.Close()
 				}
@@ -312,10 +314,10 @@ func TestMem_RefusesWhatExceedsItsLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := f.WriteAt(make([]byte, 200), 850); !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("a write over the limit: %v, want ENOSPC", err)
+		t.Fatalf("WriteAt beyond the limit = %v, want ENOSPC", err)
 	}
 	if _, err := f.WriteAt(make([]byte, 900), 0); err != nil {
-		t.Fatalf("a write into allocated room: %v", err)
+		t.Fatalf("WriteAt within allocated space = %v, want success", err)
 	}
 	must(t, m.Remove("/a"))
 	if m.Used() != 900 {
@@ -323,7 +325,7 @@ func TestMem_RefusesWhatExceedsItsLimit(t *testing.T) {
 	}
 	must(t, f.Close())
 	if free, err := m.Free("/"); free != 1000 || err != nil {
-		t.Fatalf("free: %d, %v, want all", free, err)
+		t.Fatalf("after Close, Free() = %d, %v, want 1000", free, err)
 	}
 }
 
@@ -366,7 +368,7 @@ func TestInject_SeesAndStopsEveryOperation(t *testing.T) {
 	all()
 	for kind := OpCreate; kind <= OpClose; kind++ {
 		if !slices.Contains(seen, kind) {
-			t.Errorf("%v was not seen", kind)
+			t.Errorf("the hook was never called for %v", kind)
 		}
 		if kind.String() == "unknown" {
 			t.Errorf("operation %d has no name", kind)
@@ -376,10 +378,10 @@ func TestInject_SeesAndStopsEveryOperation(t *testing.T) {
 	f, err := fs.Create("/d/a")
 	must(t, err)
 	if _, err := f.Write([]byte("lost")); !errors.Is(err, eio) {
-		t.Fatalf("write: %v, want EIO", err)
+		t.Fatalf("Write() = %v, want EIO", err)
 	}
 	if got := read(t, m, "/d/a"); got != "" {
-		t.Fatalf("the refused write happened: %q", got)
+		t.Fatalf("after the failed write, the file contains %q, want it to be empty", got)
 	}
 }
 
@@ -389,7 +391,7 @@ func TestMkdirAllSync_SurvivesAnyCrash(t *testing.T) {
 		must(t, MkdirAllSync(m, "/x/y/z"))
 		clones(m, 20, func(c *Mem) {
 			if info, err := c.Stat("/x/y/z"); err != nil || !info.IsDir {
-				t.Fatalf("the directory is gone: %v", err)
+				t.Fatalf("the directory did not survive the crash: %v", err)
 			}
 		})
 	}

@@ -23,7 +23,7 @@ func TestOpen_WaitsForADescriptor(t *testing.T) {
 	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
 	name := filepath.Join(t.TempDir(), "file")
 	if _, err := os.Create(name); !OutOfDescriptors(err) {
-		t.Fatalf("opening a file without descriptors: %v", err)
+		t.Fatalf("os.Create with a descriptor limit of 0 = %v, want too many open files", err)
 	}
 	time.AfterFunc(10*shortagePause, func() { syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit) })
 	f, err := OS().Create(name)

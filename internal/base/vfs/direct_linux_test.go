@@ -19,7 +19,7 @@ func TestDirectIO_CacheIsBypassedWhereTheFileSystemCan(t *testing.T) {
 	}
 	flags, _ := unix.FcntlInt(f.(*osFile).Fd(), unix.F_GETFL, 0)
 	if direct, possible := flags&unix.O_DIRECT != 0, err == nil; direct != possible {
-		t.Errorf("direct I/O is used: %v; possible: %v", direct, possible)
+		t.Errorf("O_DIRECT set = %v, want %v (whether the file system supports it)", direct, possible)
 	}
 }
 

@@ -32,7 +32,7 @@ func wantContent(t rapid.TB, fs FS, name string, want []byte) {
 	}
 	defer f.Close()
 	if got, err := io.ReadAll(f); err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("the file has other content (%d bytes, want %d): %v", len(got), len(want), err)
+		t.Fatalf("the file's contents are wrong (%d bytes, want %d; read error: %v)", len(got), len(want), err)
 	}
 }
 
@@ -56,7 +56,7 @@ func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 				p[j] = byte(1 + (i+j)%251)
 			}
 			if n, err := f.WriteAt(p, int64(off)); n != size || err != nil {
-				t.Fatalf("wrote %d of %d bytes at %d: %v", n, size, off, err)
+				t.Fatalf("WriteAt(%d bytes, %d) = %d, %v, want a complete write", size, off, n, err)
 			}
 			off += copy(want[off:], p)
 		}
@@ -64,7 +64,7 @@ func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 		from := rapid.IntRange(0, len(want)-1).Draw(t, "from")
 		got := make([]byte, len(want))
 		if n, err := f.ReadAt(got, int64(from)); !bytes.Equal(got[:n], want[from:]) || (err == io.EOF) != (from > 0) {
-			t.Fatalf("ReadAt %d: %d bytes, %v", from, n, err)
+			t.Fatalf("ReadAt(%d) = %d, %v, want the rest of the file, with EOF unless the offset is 0", from, n, err)
 		}
 	})
 }

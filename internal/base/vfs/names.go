@@ -48,14 +48,14 @@ func CheckLocal(path string) error { return CheckPath(path, "a local path") }
 // wanted to describe what the user should specify instead.
 func CheckPath(path, wanted string) error {
 	if path == "-" {
-		return fmt.Errorf("- (standard input or output) is not supported here: give %s", wanted)
+		return fmt.Errorf("- (standard input or output) is not supported here: specify %s", wanted)
 	}
 	if scheme := urlScheme.FindString(path); scheme != "" {
-		return fmt.Errorf("URLs (%s/…) are not supported: give %s, and copy the data with another tool",
+		return fmt.Errorf("URLs (%s/…) are not supported: specify %s, and copy the data with another tool",
 			scheme, wanted)
 	}
 	if host := remotePath.FindString(path); host != "" {
-		return fmt.Errorf("paths on other machines (%s…) are not supported: give %s", host, wanted)
+		return fmt.Errorf("paths on other machines (%s…) are not supported: specify %s", host, wanted)
 	}
 	return nil
 }

@@ -21,18 +21,18 @@ func TestImplementations_Agree(t *testing.T) {
 		},
 	}
 	questions := map[string]func(t *testing.T, fs FS, dir string){
-		"create, write, read back":         askReadBack,
-		"create empties what exists":       askCreateEmpties,
-		"missing files are ErrNotExist":    askMissing,
-		"open is for reading only":         askReadOnly,
-		"rename replaces":                  askRename,
-		"remove leaves open files usable":  askRemoveOpen,
-		"list is sorted base names":        askList,
-		"truncate and allocate":            askSizes,
-		"positioned writes past the end":   askHoles,
-		"locks exclude until closed":       askLock,
-		"a closed file refuses everything": askClosed,
-		"free space is known":              askFree,
+		"create, write, read back":        askReadBack,
+		"create truncates existing file":  askCreateEmpties,
+		"missing files are ErrNotExist":   askMissing,
+		"open is for reading only":        askReadOnly,
+		"rename replaces":                 askRename,
+		"remove leaves open files usable": askRemoveOpen,
+		"list is sorted base names":       askList,
+		"truncate and allocate":           askSizes,
+		"positioned writes past the end":  askHoles,
+		"locks exclude until closed":      askLock,
+		"closed file rejects all calls":   askClosed,
+		"free space is known":             askFree,
 	}
 	for name, root := range roots {
 		for question, ask := range questions {
@@ -82,38 +82,38 @@ func askReadBack(t *testing.T, fs FS, dir string) {
 	f, err := fs.Create(name)
 	must(t, err)
 	if f.Name() != name {
-		t.Errorf("name %q, want %q", f.Name(), name)
+		t.Errorf("Name() = %q, want %q", f.Name(), name)
 	}
 	for _, part := range []string{"hello ", "world"} {
 		n, err := f.Write([]byte(part))
 		if n != len(part) || err != nil {
-			t.Fatalf("write: %d, %v", n, err)
+			t.Fatalf("Write(%q) = %d, %v, want %d, nil", part, n, err, len(part))
 		}
 	}
 	must(t, f.Sync())
 	if size, err := f.Size(); size != 11 || err != nil {
-		t.Errorf("size %d, %v, want 11", size, err)
+		t.Errorf("Size() = %d, %v, want 11", size, err)
 	}
 	b := make([]byte, 5)
 	if n, err := f.ReadAt(b, 6); n != 5 || err != nil || string(b) != "world" {
-		t.Errorf("read at 6: %d, %v, %q", n, err, b)
+		t.Errorf(`ReadAt(6) = %d, %v and read %q, want "world"`, n, err, b)
 	}
 	if n, err := f.ReadAt(b, 9); n != 2 || err != io.EOF {
-		t.Errorf("read over the end: %d, %v, want 2, EOF", n, err)
+		t.Errorf("ReadAt across the end = %d, %v, want 2, EOF", n, err)
 	}
 	if n, err := f.ReadAt(b, 100); n != 0 || err != io.EOF {
-		t.Errorf("read past the end: %d, %v, want 0, EOF", n, err)
+		t.Errorf("ReadAt past the end = %d, %v, want 0, EOF", n, err)
 	}
 	if n, err := f.Read(b); n != 0 || err != io.EOF {
-		t.Errorf("sequential read after the writes: %d, %v, want 0, EOF", n, err)
+		t.Errorf("Read after the writes = %d, %v, want 0, EOF", n, err)
 	}
 	must(t, f.Close())
 	must(t, fs.SyncDir(dir))
 	if got := read(t, fs, name); got != "hello world" {
-		t.Errorf("read back %q", got)
+		t.Errorf(`the file contains %q, want "hello world"`, got)
 	}
 	if info, err := fs.Stat(name); err != nil || info != (Info{Size: 11}) {
-		t.Errorf("stat: %+v, %v", info, err)
+		t.Errorf("Stat() = %+v, %v, want a file of 11 bytes", info, err)
 	}
 }
 
@@ -122,7 +122,7 @@ func askCreateEmpties(t *testing.T, fs FS, dir string) {
 	write(t, fs, name, "long contents")
 	write(t, fs, name, "short")
 	if got := read(t, fs, name); got != "short" {
-		t.Errorf("read %q", got)
+		t.Errorf(`after a second Create, the file contains %q, want "short"`, got)
 	}
 }
 
@@ -138,7 +138,7 @@ func askMissing(t *testing.T, fs FS, dir string) {
 		"remove": fs.Remove(missing), "rename": fs.Rename(missing, filepath.Join(dir, "b")), "sync": fs.SyncDir(missing),
 	} {
 		if !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%s: %v, want ErrNotExist", what, err)
+			t.Errorf("%s on a missing path = %v, want ErrNotExist", what, err)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func askReadOnly(t *testing.T, fs FS, dir string) {
 	must(t, err)
 	defer f.Close()
 	if _, err := f.WriteAt([]byte("y"), 0); err == nil {
-		t.Error("a file opened for reading took a write")
+		t.Error("WriteAt succeeded on a read-only file, want an error")
 	}
 	g, err := fs.OpenReadWrite(name)
 	must(t, err)
@@ -159,7 +159,7 @@ func askReadOnly(t *testing.T, fs FS, dir string) {
 		t.Error(err)
 	}
 	if got := read(t, fs, name); got != "y" {
-		t.Errorf("read %q", got)
+		t.Errorf(`the file contains %q, want "y"`, got)
 	}
 }
 
@@ -170,10 +170,10 @@ func askRename(t *testing.T, fs FS, dir string) {
 	write(t, fs, b, "from b")
 	must(t, fs.Rename(a, b))
 	if got := read(t, fs, b); got != "from a" {
-		t.Errorf("read %q", got)
+		t.Errorf(`after Rename, the destination contains %q, want "from a"`, got)
 	}
 	if _, err := fs.Stat(a); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the old name: %v", err)
+		t.Errorf("after Rename, Stat of the old name = %v, want ErrNotExist", err)
 	}
 }
 
@@ -185,7 +185,7 @@ func askRemoveOpen(t *testing.T, fs FS, dir string) {
 	must(t, fs.Remove(name))
 	b := make([]byte, 4)
 	if _, err := f.ReadAt(b, 0); err != nil || string(b) != "kept" {
-		t.Errorf("read of a removed file: %q, %v", b, err)
+		t.Errorf(`ReadAt on a removed file read %q, %v, want "kept"`, b, err)
 	}
 	must(t, f.Close())
 }
@@ -203,17 +203,17 @@ func askList(t *testing.T, fs FS, dir string) {
 		write(t, fs, filepath.Join(sub, base), base)
 	}
 	if fs.Remove(sub) == nil {
-		t.Error("a directory with files was removed")
+		t.Error("Remove of a non-empty directory succeeded, want an error")
 	}
 	names, err := fs.List(sub)
 	if err != nil || !slices.Equal(names, []string{"a", "b", "c"}) {
-		t.Errorf("list: %v, %v", names, err)
+		t.Errorf("List() = %v, %v, want [a b c]", names, err)
 	}
 	if info, err := fs.Stat(sub); err != nil || !info.IsDir {
-		t.Errorf("stat of a directory: %+v, %v", info, err)
+		t.Errorf("Stat() = %+v, %v, want a directory", info, err)
 	}
 	if err := fs.MkdirAll(filepath.Join(sub, "a", "x")); err == nil {
-		t.Error("made a directory below a file")
+		t.Error("MkdirAll below a regular file succeeded, want an error")
 	}
 }
 
@@ -233,7 +233,8 @@ func askSizes(t *testing.T, fs FS, dir string) {
 	}
 	must(t, f.Sync())
 	if got := read(t, fs, f.Name()); got != want {
-		t.Errorf("%d bytes beginning with %q, want %d", len(got), got[:min(len(got), 10)], len(want))
+		t.Errorf(`the file has %d bytes starting with %q, want %d bytes: "123" followed by zeros`,
+			len(got), got[:min(len(got), 10)], len(want))
 	}
 }
 
@@ -247,7 +248,7 @@ func askHoles(t *testing.T, fs FS, dir string) {
 		t.Errorf("a hole does not read as zeros")
 	}
 	if _, err := f.WriteAt([]byte("x"), -1); err == nil {
-		t.Error("wrote at a negative offset")
+		t.Error("WriteAt succeeded with a negative offset, want an error")
 	}
 }
 
@@ -256,7 +257,7 @@ func askLock(t *testing.T, fs FS, dir string) {
 	l, err := fs.Lock(name)
 	must(t, err)
 	if _, err := fs.Lock(name); !errors.Is(err, ErrLocked) {
-		t.Errorf("second lock: %v, want ErrLocked", err)
+		t.Errorf("second Lock() = %v, want ErrLocked", err)
 	}
 	must(t, l.Close())
 	l, err = fs.Lock(name)
@@ -278,13 +279,13 @@ func askClosed(t *testing.T, fs FS, dir string) {
 		"sync": f.Sync(), "truncate": f.Truncate(1), "allocate": f.Allocate(0, 1), "close": f.Close(),
 	} {
 		if err == nil {
-			t.Errorf("%s of a closed file succeeded", what)
+			t.Errorf("%s on a closed file succeeded, want an error", what)
 		}
 	}
 }
 
 func askFree(t *testing.T, fs FS, dir string) {
 	if n, err := fs.Free(dir); n == 0 || err != nil {
-		t.Errorf("free: %d, %v", n, err)
+		t.Errorf("Free() = %d, %v, want a positive number", n, err)
 	}
 }

@@ -19,18 +19,19 @@ func TestWatchdog_TakesOverOnlyFromASlowStep(t *testing.T) {
 		for round := range int32(3) {
 			for range 100 {
 				if !run(9 * time.Millisecond) {
-					t.Fatal("a fast step has lost the loop")
+					t.Fatal("End() = false after a step shorter than the timeout, want true")
 				}
 			}
 			// Stay idle so that, in later rounds, the timer stops and Begin has to rearm it.
 			<-time.After(time.Duration(round) * time.Second)
 			if run(21*time.Millisecond) || takeovers.Load() != round+1 {
-				t.Fatalf("round %d: %d takeovers", round, takeovers.Load())
+				t.Fatalf("round %d: slow step was not taken over exactly once; total takeovers = %d, want %d",
+					round, takeovers.Load(), round+1)
 			}
 		}
 		<-time.After(time.Second)
 		if dog.armed.Load() {
-			t.Error("the timer runs while the loop is idle")
+			t.Error("timer is still armed after the loop went idle")
 		}
 	})
 }

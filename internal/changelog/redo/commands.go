@@ -135,7 +135,7 @@ func Dump(commands *command.Table, e *command.Effect) ([]byte, error) {
 	defer s.Unlock()
 	var stored store.Entry
 	if !s.Find(h, e.Key, &stored) {
-		return nil, fmt.Errorf("a value of kind %d is damaged", e.Kind)
+		return nil, fmt.Errorf("a value of kind %d is corrupt", e.Kind)
 	}
 	return commands.Dump(&stored), nil
 }

@@ -71,7 +71,7 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 			got += fmt.Sprintf("%d %s", c.Database, bytes.Join(c.Args, []byte(" ")))
 		})
 		if got != c[1] || err != nil {
-			t.Errorf("%s has the effect %q, want %q: %v", c[0], got, c[1], err)
+			t.Errorf("commands recorded for %s = %q, want %q (error: %v)", c[0], got, c[1], err)
 		}
 	}
 }
@@ -136,11 +136,12 @@ func TestRecords_MakeTheSameChangesAsOpsAndAsCommands(t *testing.T) {
 			for replica, versions := range map[*commandtest.Executor]bool{byOps: true, byCommands: false} {
 				want := contents(source, versions)
 				if got := contents(replica, versions); fmt.Sprint(got) != fmt.Sprint(want) {
-					d.Fatalf(t, "the keys are %q, want %q", got, want)
+					d.Fatalf(t, "keys after replay = %q, want %q", got, want)
 				}
 				for key := range want {
 					if !table.Equal(valueOf(t, source, key), valueOf(t, replica, key)) {
-						d.Fatalf(t, "%q differs; applied as ops: %v", key, versions)
+						d.Fatalf(t, "value of %q differs from the source after replay (replayed as ops: %v)",
+							key, versions)
 					}
 				}
 			}

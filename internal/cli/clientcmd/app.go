@@ -176,18 +176,19 @@ func (s *session) closeClient() {
 func (s *session) bindConnection(flags *pflag.FlagSet) {
 	c := &s.conn
 	flags.StringVar(&c.address, "addr", DefaultAddress,
-		"`HOST:PORT` of the server, or of some nodes of a cluster, separated by commas (env VEGA_ADDR)")
+		"server address as `HOST:PORT`, or a comma-separated list of cluster nodes (env VEGA_ADDR)")
 	c.bindAddressFlags(flags)
 	flags.StringVar(&c.user, "user", "",
-		"user `NAME` (env VEGA_USER); the password comes from VEGA_PASSWORD, --password-file or a prompt")
+		"log in as user `NAME` (env VEGA_USER); the password comes from VEGA_PASSWORD, --password-file or a prompt")
 	flags.StringVar(&c.passwordFile, "password-file", "", "read the password from the first line of `FILE`")
 	flags.BoolVar(&c.useTLS, "tls", false, "use TLS with the system's CA certificates")
 	flags.StringVar(&c.caFile, "tls-ca", "", "use TLS with the CA certificates in `FILE` (PEM)")
 	flags.StringVar(&c.certFile, "tls-cert", "", "client certificate `FILE` (PEM)")
-	flags.StringVar(&c.keyFile, "tls-key", "", "key `FILE` of the client certificate (PEM)")
+	flags.StringVar(&c.keyFile, "tls-key", "", "private key `FILE` for the client certificate (PEM)")
 	flags.StringVar(&c.serverName, "tls-server-name", "",
-		"`NAME` in the server's certificate, if it differs from the host in --addr")
-	flags.String("context", "", "use the flags above from the context `NAME` of the settings file (env VEGA_CONTEXT)")
+		"`NAME` to expect in the server's certificate, if it differs from the host in --addr")
+	flags.String("context", "", "take the connection flags from context `NAME` in the settings file "+
+		"(env VEGA_CONTEXT)")
 }
 
 // bindOutput defines the flags that every command accepts, both on the command line and in the
@@ -196,9 +197,9 @@ func (a *app) bindOutput(flags *pflag.FlagSet) {
 	// In the shell, the default is the timeout that the shell was started with.
 	usual := cmp.Or(a.conn.timeout, 5*time.Second)
 	flags.DurationVar(&a.timeout, "timeout", usual,
-		"time limit for each request; Redis commands have none unless it is set")
+		"time limit for each request; applies to Redis commands only if set explicitly")
 	flags.BoolVar(&a.json, "json", false, "print results and errors as JSON, one object per line")
-	flags.BoolVar(&a.noColor, "no-color", a.Getenv("NO_COLOR") != "", "no colours (env NO_COLOR)")
+	flags.BoolVar(&a.noColor, "no-color", a.Getenv("NO_COLOR") != "", "disable colored output (env NO_COLOR)")
 }
 
 // db returns a client for commands that operate on all databases. It connects on first use.
@@ -246,7 +247,7 @@ func (s *session) options(timeout time.Duration) (client.Options, error) {
 			o.Addresses[i] = "127.0.0.1:" + port
 		}
 		if !strings.Contains(address, ":") {
-			return o, usagef("--addr %s has no port: write HOST:PORT, for example %s", address, DefaultAddress)
+			return o, usagef("--addr %s has no port: use HOST:PORT, for example %s", address, DefaultAddress)
 		}
 	}
 	var err error

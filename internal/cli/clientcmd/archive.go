@@ -31,25 +31,27 @@ func (a *app) openArchive(ctx context.Context, place string) (*archive.Reader, e
 	r, err := archive.Open(ctx, dir, a.timeline)
 	if errors.Is(err, archive.ErrFork) {
 		return nil, checkFailed(err.Error(),
-			"name one with --timeline, or choose one permanently with: vega-client backup choose")
+			"select a timeline with --timeline, or choose one permanently with: vega-client backup choose")
 	}
 	return r, err
 }
 
 func (a *app) addTimelineFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&a.timeline, "timeline", "", "in an archive that has forked, read the timeline `ID`")
+	cmd.Flags().StringVar(&a.timeline, "timeline", "", "read timeline `ID` of an archive that has forked")
 }
 
 func (a *app) backupChooseCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "choose PLACE TIMELINE",
-		Short: "Choose the timeline of an archive that has forked",
-		Long: `An archive forks if a copy of the data is started, or if the data is set back. This command
-makes one timeline the one that verify, restore, undo and --import take. backup verify
-lists the timelines, and cluster status names that of a running cluster.
+		Short: "Choose which timeline to use in an archive that has forked",
+		Long: `An archive forks when a node is started from a copy of the data, or when the data is rolled
+back. This command selects the timeline that verify, restore, undo and --import will use.
+To list the timelines, run backup verify. To see which one a running cluster is on, run
+cluster status.
 
-It needs no server, and deletes nothing: --timeline reaches the others until archive-keep
-has passed. Stop their nodes first, or the fork returns.`,
+The command does not need a server and does not delete any timeline: the others remain
+available through --timeline until archive-keep expires. Stop the nodes that write to them
+first, or the archive will fork again.`,
 		Example: `  vega-client backup choose s3://my-bucket/vegadb 9f3c01aa`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, err := a.backupFolder(cmd.Context(), args[0])
@@ -59,7 +61,7 @@ has passed. Stop their nodes first, or the fork returns.`,
 			if err != nil {
 				return err
 			}
-			words := fmt.Sprintf("%s continues with timeline %s", args[0], args[1])
+			words := fmt.Sprintf("%s now follows timeline %s", args[0], args[1])
 			return a.printResult(words, map[string]any{"dir": args[0], "timeline": args[1]})
 		},
 	}
@@ -109,9 +111,9 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
 		hint := status.ChangeLogReach(reachOf(past), a.Now())
 		if r != nil && len(r.Gaps()) > 0 {
-			hint = "history --archive lists the gaps; undo --archive restores a moment outside of them"
+			hint = "list the gaps with history --archive, then use undo --archive to restore a time outside them"
 		}
-		return nil, refused("that moment cannot be restored: "+gap.Error(), hint)
+		return nil, refused("that point in time cannot be restored: "+gap.Error(), hint)
 	}
 	if err != nil {
 		return nil, err
@@ -134,8 +136,9 @@ func explainMemory(err error) error {
 	if !errors.Is(err, undo.ErrMemory) {
 		return err
 	}
-	return refused(undo.ErrMemory.Error()+"; nothing was changed", "run the command where more memory is free, such "+
-		"as in the Helm chart's undo job, or undo fewer keys at a time with --database, --prefix or --key")
+	return refused(undo.ErrMemory.Error()+"; nothing was changed", "run the command somewhere with more "+
+		"free memory, such as the Helm chart's undo job, or undo fewer keys at a time with --database, "+
+		"--prefix or --key")
 }
 
 // temporaryBackup writes the state that plan describes to a temporary backup. The caller must call
@@ -178,7 +181,7 @@ func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, place string
 	}
 	if len(problems) > 0 {
 		return a.reportProblems(problems, place+": "+countOf(len(problems), "problem"),
-			"the moments that need these objects cannot be restored, but all others can")
+			"points in time that depend on these objects cannot be restored; all others are unaffected")
 	}
 	past := undo.FromArchive(r)
 	plan, err := a.plan(ctx, past, r, undo.Latest())
@@ -186,7 +189,7 @@ func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, place string
 		return err
 	}
 	objects, bytes := r.Size()
-	words := fmt.Sprintf("%s of cluster %s has no gap and no damage: %s, %s, %s; it ends with %s",
+	words := fmt.Sprintf("%s of cluster %s has no gaps and no corruption: %s, %s, %s; it ends with %s",
 		place, r.ClusterID[:status.ShortID], countOf(len(r.Ends), "partition"), countOf(objects, "object"),
 		byteSize(bytes), plan.Describe())
 	moment, _ := plan.Complete()

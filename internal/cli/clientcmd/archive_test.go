@@ -41,11 +41,11 @@ func TestArchive_ServesHistoryUndoVerifyAndRestore(t *testing.T) {
 		}
 		for deadline := time.Now().Add(3 * time.Minute); !restored(); time.Sleep(100 * time.Millisecond) {
 			if time.Now().After(deadline) {
-				t.Fatal("the archive lacks the last write, the function or the flush")
+				t.Fatal("timed out waiting for the archive to contain the last write, the function and the flush")
 			}
 		}
 		other.run(t, "restore", place).want(t, exitCondition, "", "~--into-other-cluster")
-		other.run(t, "backup", "verify", place).want(t, exitOK, "~has no gap and no damage", "")
+		other.run(t, "backup", "verify", place).want(t, exitOK, "~has no gaps and no corruption", "")
 		other.run(t, "backup", "verify", place).want(t, exitOK, "~the last moment that all partitions have", "")
 		other.run(t, "backup", "choose", place, "0000abcd").want(t, exitError, "", "~has no timeline 0000abcd")
 

@@ -18,26 +18,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
 
-const s3Help = `DIR can be s3://BUCKET/PREFIX. Credentials come from AWS_ACCESS_KEY_ID and
-AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or from the role of the machine or pod. For
-another store than Amazon's, set AWS_ENDPOINT_URL.`
+const s3Help = `DIR can also be s3://BUCKET/PREFIX. Credentials are taken from AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or from the role of the machine or pod. To
+use an S3-compatible store other than Amazon S3, set AWS_ENDPOINT_URL.`
 
 func (a *app) backupCommand() *cobra.Command {
 	job := backupJob{options: backup.Options{Parallel: 2}}
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
-		Short: "Back up all data into a directory while clients are served",
-		Long: `Back up a single server or a whole cluster into DIR. DIR must be empty or must not exist.
-Clients are served meanwhile. The backup is the state of all partitions at one moment, and it
-includes every write that was acknowledged before the command started. Function libraries
-are included. The user must be an administrator.
+		Short: "Back up all data to a directory without interrupting clients",
+		Long: `Back up a single server or a whole cluster to DIR, which must be empty or not exist yet.
+The server keeps serving clients during the backup. The backup is a consistent snapshot of
+all partitions, and contains every write that was acknowledged before the command started,
+as well as the function libraries. You must be an administrator to run it.
 
-DIR/BACKUP.json is written last. Without it, a backup is incomplete, and --resume continues
-it. The nodes keep its moment for a minute; after that, --resume receives all files again.
+DIR/BACKUP.json is written last, so a backup without this file is incomplete. Use --resume
+to finish it. The nodes retain the snapshot for one minute; after that, --resume has to
+download all files again.
 
-With --keep N, DIR is a directory of backups. Each run adds one, named after its time
-(DIR/2030-01-31T040000Z), and removes older ones only after the new one is complete. N of
-them are left. The systemd timer vega-backup.timer uses this.
+With --keep N, DIR holds a series of backups. Each run adds a subdirectory named after the
+current time (DIR/2030-01-31T040000Z) and, once the new backup is complete, deletes all but
+the newest N. The systemd timer vega-backup.timer uses this mode.
 
 ` + s3Help,
 		Example: `  vega-client backup /backups/2030-01-31
@@ -53,16 +54,17 @@ them are left. The systemd timer vega-backup.timer uses this.
 			case cmd.Flags().Changed("keep") && job.keep < 1:
 				return usagef("--keep must be at least 1")
 			case job.keep > 0 && job.options.Resume:
-				return usagef("--resume needs the directory of one backup, and --keep a directory of backups")
+				return usagef("--resume cannot be used with --keep: --resume expects a single backup, and " +
+					"--keep a directory of backups")
 			}
 			return a.backup(cmd.Context(), job)
 		},
 	}
-	cmd.Flags().BoolVar(&job.options.Resume, "resume", false, "continue an interrupted backup")
-	cmd.Flags().IntVar(&job.options.Parallel, "parallel", job.options.Parallel, "receive `N` partitions at a time")
-	cmd.Flags().IntVar(&job.keep, "keep", 0, "add a backup to those in DIR, then keep the newest `N`")
+	cmd.Flags().BoolVar(&job.options.Resume, "resume", false, "resume an interrupted backup")
+	cmd.Flags().IntVar(&job.options.Parallel, "parallel", job.options.Parallel, "download `N` partitions at a time")
+	cmd.Flags().IntVar(&job.keep, "keep", 0, "add a new backup under DIR and keep only the newest `N`")
 	cmd.Flags().StringVar(&job.metrics, "metrics-file", "",
-		"after success, write time and size to `FILE` for node_exporter's textfile collector")
+		"on success, write the time and size to `FILE` for node_exporter's textfile collector")
 	verify := a.backupVerifyCommand()
 	a.addTimelineFlag(verify)
 	cmd.AddCommand(verify, a.backupChooseCommand())
@@ -137,7 +139,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	}
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):
-		return usagef("%w: continue it (--resume), or choose another directory", err)
+		return usagef("%w: finish it with --resume, or choose another directory", err)
 	case errors.Is(err, backup.ErrComplete), errors.Is(err, backup.ErrNotEmpty):
 		return usagef("%w: choose another directory", err)
 	case err != nil:
@@ -147,7 +149,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		return err
 	}
 	took := a.since(begin)
-	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nposition in the change feed: %s",
+	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nchange feed position: %s",
 		countOf(m.Partitions, "partition"), countOf(m.Entries, "entry"),
 		byteSize(m.Bytes), dir, span(took), m.Position)
 	return a.printResult(words, map[string]any{
@@ -174,7 +176,7 @@ func writeMetrics(path string, m *backup.Manifest) error {
 // resumeHint tells the user about --resume if dir contains a backup that can be resumed.
 func (a *app) resumeHint(dir backup.Folder) {
 	if _, err := backup.Open(dir); errors.Is(err, backup.ErrIncomplete) {
-		a.informf("%v; --resume continues the backup", err)
+		a.informf("%v; use --resume to finish the backup", err)
 	}
 }
 
@@ -195,11 +197,13 @@ func (a *app) backupProgress(verb string) (show func(backup.Progress), stop func
 func (a *app) backupVerifyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify DIR",
-		Short: "Read a backup from end to end and check every byte",
-		Long: `Read all files of a backup and compare them with their checksums. This needs no server.
-If files are damaged or missing, they are listed, and the exit code is 9. DIR can also be
-an archive (cluster settings archive). Its gaps are listed, too, and a fork fails the check.
-The result names the last moment that all partitions have.
+		Short: "Check the integrity of a backup or an archive",
+		Long: `Read every file of a backup and verify its checksum. No server is needed. If any files are
+corrupt or missing, they are listed and the exit code is 9.
+
+DIR can also be an archive (see cluster settings archive). In that case, gaps are listed as
+well, and the check fails if the archive has forked. The output shows the latest point in
+time that is archived for all partitions.
 
 ` + s3Help,
 		Example: `  vega-client backup verify /backups/2030-01-31`,
@@ -243,14 +247,14 @@ func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, err
 	b, err := backup.Open(dir)
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):
-		return nil, checkFailed(err.Error(), "vega-client backup DIR --resume continues it")
+		return nil, checkFailed(err.Error(), "finish it with: vega-client backup DIR --resume")
 	case errors.Is(err, backup.ErrDamaged):
 		return nil, checkFailed(err.Error(), backupHint)
 	}
 	return b, err
 }
 
-const backupHint = "do not use this backup: use another one, and check where it is stored"
+const backupHint = "do not restore this backup; use another one, and check the storage that holds it"
 
 // verifyBackup reads every file of the backup and reports the files that fail verification.
 func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) error {
@@ -260,7 +264,7 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 	if err != nil || len(problems) == 0 {
 		return err
 	}
-	text := fmt.Sprintf("%s: %s of %s damaged, missing or unreadable",
+	text := fmt.Sprintf("%s: %s of %s corrupt, missing or unreadable",
 		dir, countOf(len(problems), "file"), status.Thousands(len(b.Files)))
 	return a.reportProblems(problems, text, backupHint)
 }

@@ -61,7 +61,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 				break
 			}
 			if time.Now().After(deadline) {
-				t.Fatal(r)
+				t.Fatalf("timed out waiting for the key to expire; last TTL result: %v", r)
 			}
 		}
 		to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
@@ -146,7 +146,7 @@ func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
 		r := to.run(t, args...)
 		r.want(t, exitCheck, "", "~"+last+" is damaged")
 		r.want(t, exitCheck, "", "~"+gone+" is missing")
-		r.want(t, exitCheck, "", "~2 files of 4 damaged, missing or unreadable")
+		r.want(t, exitCheck, "", "~2 files of 4 corrupt, missing or unreadable")
 	}
 	to.run(t, "dbsize").want(t, exitOK, "0\n", "")
 	to.run(t, "--json", "backup", "verify", dir).want(t, exitCheck, "", `~"status":"CHECK_FAILED"`)
@@ -165,7 +165,7 @@ func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
 	defer c.Close()
 	if _, err := backup.Take(ctx, interrupted(c, cancel), backup.Local(vfs.OS(), dir),
 		backup.Options{Parallel: 1}); err == nil {
-		t.Fatal("not interrupted")
+		t.Fatal("backup.Take succeeded, want it to be interrupted")
 	}
 	w.run(t, "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup of ")
 	w.run(t, "backup", "verify", dir).want(t, exitCheck, "", "~1 of 2 partitions")
@@ -222,7 +222,7 @@ func TestRestore_IgnoresALowerValueLimitAndNamesARefusedEntry(t *testing.T) {
 	to.run(t, "acl", "setuser", "default", "resetkeys", "~other")
 	r := to.run(t, "restore", dir, "--into-other-cluster", "--overwrite")
 	if r.code == exitOK || !strings.Contains(r.err, "entry large: ") {
-		t.Errorf("without the right to the key: %+v", r)
+		t.Errorf("restore without permission for the key = %+v, want an error that names the entry", r)
 	}
 }
 
@@ -237,10 +237,10 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 		t.Errorf("reading the metrics returned %v and %s, want the time of the last success", err, text)
 	}
 	if info, err := os.Stat(metrics); err != nil || info.Mode().Perm() != 0o644 {
-		t.Errorf("node_exporter cannot read it: %v %v", info, err)
+		t.Errorf("Stat(metrics file) = %v, %v, want mode 0644 so that node_exporter can read it", info, err)
 	}
 	if files, err := os.ReadDir(filepath.Dir(metrics)); err != nil || len(files) != 1 {
-		t.Errorf("temporary files are left: %v %v", files, err)
+		t.Errorf("ReadDir(metrics directory) = %v, %v, want only the metrics file", files, err)
 	}
 	// A failed backup must leave the metrics unchanged, so that monitoring sees the last success
 	// grow older.
@@ -249,7 +249,8 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 		t.Errorf("reading the metrics returned %v and %s, want them unchanged", err, after)
 	}
 	from.run(t, "backup", folder, "--keep", "0").want(t, exitUsage, "", "~--keep must be at least 1")
-	from.run(t, "backup", folder, "--keep", "3", "--resume").want(t, exitUsage, "", "~--resume needs")
+	from.run(t, "backup", folder, "--keep", "3", "--resume").want(t, exitUsage, "",
+		"~--resume cannot be used with --keep")
 }
 
 func TestRestore_ReportsEvictedEntries(t *testing.T) {

@@ -38,27 +38,27 @@ func (a *app) benchCommand() *cobra.Command {
 	var b benchFlags
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Send requests to the server and measure how fast it answers",
-		Long: `Send requests to the server and measure how fast it answers. The mixes of requests are
-those of the Yahoo! Cloud Serving Benchmark (YCSB):
+		Short: "Measure the server's throughput and latency",
+		Long: `Generate load on the server and measure its throughput and latency. The workloads are the
+same as in the Yahoo! Cloud Serving Benchmark (YCSB):
 
-  a  50 % reads, 50 % updates           d  95 % reads of the latest, 5 % inserts
-  b  95 % reads,  5 % updates           e  95 % scans, 5 % inserts
-  c  reads only                         f  50 % reads, 50 % read-modify-writes
+  a  50% reads, 50% updates           d  95% reads of recent records, 5% inserts
+  b  95% reads,  5% updates           e  95% scans, 5% inserts
+  c  reads only                       f  50% reads, 50% read-modify-writes
 
-First the records are loaded (--no-load skips this), then the mix runs. At the end they are
-deleted (--keep leaves them, for later runs with --no-load).
+The benchmark loads the records, runs the workload, and then deletes the records. Use --keep
+to leave them in place, and --no-load to reuse them in a later run.
 
-By default each caller sends its next request when the last one is answered. With --rate,
-requests have fixed start times. If the server is slow, a request waits for its turn, and
-that time counts as latency.
+By default, each caller sends its next request as soon as it receives a reply. With --rate,
+requests are scheduled at fixed times instead. If the server falls behind, the time that a
+request spends waiting to be sent counts toward its latency.
 
---protocol resp runs the same load against Redis, Valkey or VegaDB's RESP port. Then each
-caller has its own connection, unless --connections is lower.
+With --protocol resp, the same load can be run against Redis, Valkey or VegaDB's RESP port.
+Each caller then uses its own connection, unless --connections sets a lower number.
 
---verify checks each value against its checksum and each version against the acknowledged
-ones. At the end it reads all records again. If an acknowledged write is lost, the exit
-code is 9. The load continues while the server restarts.`,
+With --verify, every value is checked against its checksum, every version is checked against
+the acknowledged writes, and all records are read once more at the end. The exit code is 9
+if an acknowledged write was lost. The benchmark keeps running across server restarts.`,
 		Example: `  vega-client bench
   vega-client bench --workload b --records 1000000 --callers 256 --duration 60s --plot b.svg
   vega-client bench --workload read=90,update=10 --distribution uniform --rate 50000
@@ -86,29 +86,32 @@ code is 9. The load continues while the server restarts.`,
 func (b *benchFlags) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
 	c := &b.config
-	f.StringVarP(&b.mix, "workload", "w", "a", "`MIX`: a letter from a to f, or percentages such as read=90,update=10")
+	f.StringVarP(&b.mix, "workload", "w", "a", "request `MIX`: a letter from a to f, or percentages such "+
+		"as read=90,update=10")
 	f.Int64Var(&c.Records, "records", 100_000, "number of records")
 	f.StringVar(&b.distribution, "distribution", "",
-		"`which` records are used most: uniform, zipfian or latest (default: depends on the mix)")
-	f.IntVar(&c.KeySize, "key-size", 16, "size of a key in bytes")
-	f.StringVar(&b.valueSize, "value-size", "100", "size of a value in bytes, or a range such as 64-1024")
+		"`which` records are accessed most: uniform, zipfian or latest (default: depends on the workload)")
+	f.IntVar(&c.KeySize, "key-size", 16, "key size in bytes")
+	f.StringVar(&b.valueSize, "value-size", "100", "value size in bytes, or a range such as 64-1024")
 	f.IntVarP(&c.Callers, "callers", "c", 64,
-		"number of goroutines; each sends one request (batch, pipeline) at a time")
-	f.DurationVarP(&c.Duration, "duration", "d", 10*time.Second, "duration of the measurement")
-	f.Int64Var(&c.Count, "count", 0, "stop after this number of requests")
-	f.DurationVar(&c.Warmup, "warmup", 0, "run the mix for this time before measuring")
-	f.Float64Var(&c.Rate, "rate", 0, "requests per second at fixed times; 0: as fast as replies arrive")
+		"number of concurrent callers; each sends one request, batch or pipeline at a time")
+	f.DurationVarP(&c.Duration, "duration", "d", 10*time.Second, "how long to measure")
+	f.Int64Var(&c.Count, "count", 0, "stop after this many requests")
+	f.DurationVar(&c.Warmup, "warmup", 0, "run the workload for this long before measuring")
+	f.Float64Var(&c.Rate, "rate", 0, "requests per second on a fixed schedule; 0 sends as fast as replies arrive")
 	f.StringVar(&b.protocol, "protocol", protocolNative, "`native|resp`")
-	f.IntVar(&b.connections, "connections", 0, "number of connections (default: native 1, resp one per caller)")
-	f.IntVar(&c.Batch, "batch", 1, "records per request: batches of the native protocol, MGET and MSET")
+	f.IntVar(&b.connections, "connections", 0, "number of connections (default: 1 for native, one per "+
+		"caller for resp)")
+	f.IntVar(&c.Batch, "batch", 1, "records per request, sent as a native batch or with MGET and MSET")
 	f.IntVar(&c.Pipeline, "pipeline", 1,
-		"requests that a caller sends before it waits for replies (only resp: "+
-			"the native client does this automatically)")
+		"requests that each caller sends before waiting for replies (resp only; the native client "+
+			"pipelines automatically)")
 	f.BoolVar(&b.load, "load", true, "load the records first")
-	f.BoolVar(&b.noLoad, "no-load", false, "the records are already loaded")
+	f.BoolVar(&b.noLoad, "no-load", false, "skip loading and use the records that are already there")
 	f.BoolVar(&b.keep, "keep", false, "do not delete the records at the end")
-	f.BoolVar(&c.Verify, "verify", false, "check all reads, and all records at the end (exit code 9)")
-	f.Uint64Var(&c.Seed, "seed", 0, "use the seed of an earlier run to repeat its requests (default: random, printed)")
+	f.BoolVar(&c.Verify, "verify", false, "verify every read, and all records at the end (exit code 9 on failure)")
+	f.Uint64Var(&c.Seed, "seed", 0, "random seed, to reproduce the requests of an earlier run (default: "+
+		"chosen at random and printed)")
 	f.StringVar(&b.plot, "plot", "", "write a latency chart to `FILE`.svg")
 	exclusive(cmd, "batch", "pipeline")
 	exclusive(cmd, "load", "no-load")
@@ -136,13 +139,14 @@ func (b *benchFlags) complete() error {
 	case b.protocol != protocolNative && b.protocol != protocolRESP:
 		return usagef("--protocol %s: use native or resp", b.protocol)
 	case b.protocol == protocolNative && c.Pipeline > 1:
-		return usagef("--pipeline needs --protocol resp: the native client pipelines automatically; use more --callers")
+		return usagef("--pipeline needs --protocol resp: the native client pipelines automatically, so " +
+			"increase --callers instead")
 	case b.plot != "" && !strings.HasSuffix(strings.ToLower(b.plot), ".svg"):
-		return usagef("--plot %s: the name must end in .svg", b.plot)
+		return usagef("--plot %s: the file name must end in .svg", b.plot)
 	case b.connections < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0:
 		return usagef("--connections, --count, --duration and --warmup must not be negative")
 	case c.Batch < 1 || c.Pipeline < 1:
-		return usagef("--batch and --pipeline must be above zero")
+		return usagef("--batch and --pipeline must be at least 1")
 	}
 	c.Load = b.load && !b.noLoad
 	c.Clean = c.Load && !b.keep
@@ -193,9 +197,9 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 		return err
 	case report.Violations.Count > 0:
 		return checkFailed(
-			fmt.Sprintf("the verification failed for %s reads", status.Thousands(report.Violations.Count)),
-			"acknowledged data was lost or changed: "+
-				"keep the server's data directory and its log, and report this as a bug")
+			fmt.Sprintf("verification failed for %s reads", status.Thousands(report.Violations.Count)),
+			"acknowledged data was lost or altered: keep the server's data directory and log, and "+
+				"report this as a bug")
 	case report.Interrupted:
 		return &silentError{exitInterrupted} // the report already mentions the interruption
 	}
@@ -205,7 +209,8 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 func (a *app) benchTarget(ctx context.Context, b *benchFlags) (workload.Target, error) {
 	if b.protocol == protocolNative {
 		if b.connections > 0 && a.client != nil {
-			return nil, usagef("--connections is not possible in the shell, because all commands share its connections")
+			return nil, usagef("--connections cannot be used in the shell, because all commands share the " +
+				"shell's connections")
 		}
 		a.conn.connections = b.connections
 		db, err := a.db(ctx)

@@ -34,17 +34,17 @@ func reportText(r *workload.Report, s style) string {
 		latencyTable(&out, r.Run, s)
 	}
 	if r.Interrupted {
-		out.WriteString(s.yellow("\ninterrupted: the results are those until then\n"))
+		out.WriteString(s.yellow("\ninterrupted: these results cover only the part that ran\n"))
 	}
 	switch {
 	case r.Violations.Count > 0:
 		fmt.Fprintf(&out, "\n%s\n",
-			s.red(fmt.Sprintf("%s reads failed the verification", status.Thousands(r.Violations.Count))))
+			s.red(fmt.Sprintf("%s reads failed verification", status.Thousands(r.Violations.Count))))
 		for _, v := range r.Violations.First {
 			fmt.Fprintf(&out, "  %s\n", v)
 		}
 	case r.Verify != nil && !r.Interrupted:
-		fmt.Fprintf(&out, "\n%s every acknowledged write is there\n", s.green("verified:"))
+		fmt.Fprintf(&out, "\n%s no acknowledged write was lost\n", s.green("verified:"))
 	}
 	return out.String()
 }
@@ -69,7 +69,7 @@ func describeSettings(c *workload.Settings) string {
 		parts = append(parts, fmt.Sprintf("pipelines of %d", c.Pipeline))
 	}
 	if c.Rate > 0 {
-		parts = append(parts, fmt.Sprintf("%s per second at fixed times", status.Thousands(int64(c.Rate))))
+		parts = append(parts, fmt.Sprintf("fixed rate of %s per second", status.Thousands(int64(c.Rate))))
 	}
 	return fmt.Sprintf("%s · %s · seed %d\n", strings.Join(shares, ", "), strings.Join(parts, " · "), c.Seed)
 }

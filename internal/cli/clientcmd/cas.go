@@ -37,14 +37,14 @@ func (p *casFlags) options() []client.Option {
 
 func (p *casFlags) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
-	ttlVar(f, &p.ttl, "let the entry expire after `TTL`: 90s, 15m, 24h, 7d or seconds")
-	f.Func("expire-at", "let the entry expire at `TIME`: 2030-01-31T12:00:00Z or unix seconds",
+	ttlVar(f, &p.ttl, "expire the entry after `TTL`: 90s, 15m, 24h, 7d or a number of seconds")
+	f.Func("expire-at", "expire the entry at `TIME`: 2030-01-31T12:00:00Z or Unix seconds",
 		func(s string) (err error) {
 			p.at, err = parseTime(s)
 			return err
 		})
 	f.BoolVar(&p.keepTTL, "keep-ttl", false, "keep the expiry of an existing entry")
-	f.StringVar(&p.file, "file", "", "take the value from `FILE`; - is standard input")
+	f.StringVar(&p.file, "file", "", "read the value from `FILE` (- for standard input)")
 	exclusive(cmd, "ttl", "expire-at", "keep-ttl")
 }
 
@@ -55,7 +55,7 @@ func (a *app) casValue(args []string, file string) ([]byte, error) {
 	case len(args) > 0 && file != "":
 		return nil, usagef("use either the argument VALUE or --file, not both")
 	case len(args) == 0 && file == "":
-		return nil, usagef("VALUE is missing (or --file FILE, or - for standard input)")
+		return nil, usagef("VALUE is missing: pass a value, --file FILE, or - to read standard input")
 	case len(args) > 0 && args[0] != "-":
 		return []byte(args[0]), nil
 	case file != "" && file != "-":
@@ -74,11 +74,11 @@ func (a *app) casCommand() *cobra.Command {
 	var p casFlags
 	cmd := &cobra.Command{
 		Use:   "cas KEY VERSION [VALUE]",
-		Short: "Store a value if the entry still has a version (compare and set)",
-		Long: `Store a value only if the entry still has the given version. Version 0 means: only if the key
-does not exist. If the version is different, the exit code is 4, and the message contains the
-present version.`,
-		Example: `  vega-client vega version counter      shows the version, here 17
+		Short: "Store a value if the entry's version has not changed (compare and set)",
+		Long: `Store a value only if the entry is still at the given version. Use version 0 to store it only
+if the key does not exist. If the version does not match, the exit code is 4 and the error
+message includes the current version.`,
+		Example: `  vega-client vega version counter      # prints the version, for example 17
   vega-client cas counter 17 "new value"
   vega-client cas leader 0 me --ttl 10s`,
 		Args: between(2, "KEY", "VERSION", "VALUE"),

@@ -19,17 +19,19 @@ func (a *app) changesCommand() *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "changes [KEY]",
-		Short: "Follow all changes, or those of a key or prefix",
-		Long: `Print changes as they happen: every change once, also while nodes fail. With --json, each line has a
-position: --from POSITION continues after it.
+		Short: "Stream changes to all keys, one key or a prefix",
+		Long: `Print changes as they happen. Every change is printed exactly once, even if nodes fail. With
+--json, each line includes a position, and --from POSITION resumes after it.
 
-Without a key, print the transactions of all databases as Redis commands. In a pipe, each command is one
-line: the number of its transaction, the database and the arguments, with tabs between them. With --json,
-each transaction is one line. The nodes keep these changes for an hour by default. An administrator can
-start in the past with --since. A key or a prefix then selects the commands that change it, as in history.
+Without a key, the transactions of all databases are printed as Redis commands. In a pipe, each
+command is one line of tab-separated fields: the transaction number, the database and the
+arguments. With --json, each transaction is one line. By default, the nodes retain these changes
+for an hour, and an administrator can start in the past with --since. Combined with --since, a key
+or prefix selects the commands that modify it, as in the history command.
 
-Otherwise, each change to a key or prefix is one line in a pipe: created, modified, deleted, expired or
-cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes after the last request.`,
+Otherwise, a key or prefix is watched. In a pipe, each change is one line of tab-separated fields:
+the type (created, modified, deleted, expired or cleared), the key and the value. The cluster
+retains these changes for 10 minutes after the last request.`,
 		Example: `  vega-client changes --json
   vega-client changes --since 5m
   vega-client changes --prefix job:
@@ -43,7 +45,7 @@ cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes af
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			if limit < 0 {
-				return usagef("--limit must be above zero")
+				return usagef("--limit must not be negative")
 			}
 			if len(args) == 0 && !cmd.Flags().Changed("prefix") {
 				return a.printFeed(ctx, from, since, nil, limit)
@@ -80,8 +82,8 @@ cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes af
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&prefix, "prefix", "", "all keys that start with `PREFIX`, instead of one key")
-	f.StringVar(&from, "from", "", "continue after `POSITION`, or for a key after a version")
+	f.StringVar(&prefix, "prefix", "", "follow all keys that start with `PREFIX` instead of a single key")
+	f.StringVar(&from, "from", "", "resume after `POSITION` or, for a single key, after a version")
 	f.StringVar(&since, "since", "", "start at "+timeFlagHelp)
 	f.IntVar(&limit, "limit", 0, "stop after `N` changes or transactions")
 	exclusive(cmd, "from", "since")
@@ -107,7 +109,7 @@ func printStream[T any](stream iter.Seq2[T, error], limit int, print func(item *
 	return nil
 }
 
-var errCannotPrint = errors.New("the changes cannot be printed")
+var errCannotPrint = errors.New("cannot print the changes")
 
 // whyLeftOut returns the reason why a change's value was omitted, or "" if it was not.
 func whyLeftOut(c *client.Change) string {

@@ -46,35 +46,40 @@ func (a *app) checkCommand() *cobra.Command {
 	var f checkFlags
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Check that the server keeps its guarantees while you cause faults",
-		Long: `Check that the server or the cluster keeps its guarantees.
+		Short: "Test the server's consistency guarantees while you inject faults",
+		Long: `Test whether a server or cluster upholds its consistency guarantees.
 
-Callers put, get, delete, compare-and-put and increment keys with a new prefix, and record
-every reply. Meanwhile you can cause faults: kill a node, pause it, cut its network, or let
-a new node join. At the end, every key is read again and the history is checked:
+Concurrent callers put, get, delete, compare-and-put and increment keys under a fresh prefix,
+and record every reply. While they run, you can inject faults: kill a node, pause it, disconnect
+it from the network, or add a new node. At the end, every key is read once more and the recorded
+history is given one of these verdicts:
 
-  legal      the guarantees explain every reply
-  illegal    they do not: the shortest history that shows this is printed (exit code 9)
-  unknown    the search has reached its limits (exit code 11)
+  legal      every reply is consistent with the guarantees
+  illegal    a guarantee was violated; the shortest counterexample is printed (exit code 9)
+  unknown    the checker reached its search limits (exit code 11)
 
---consistency sets the level of the reads, and each level has its own guarantee. Linearizable
-and lease reads return the latest write, session reads at least what their caller has seen,
-bounded reads nothing older than --max-age, and local reads any earlier write. For the last
-three, the report also says whether the reads were linearizable by chance. With
---judge linearizable, that decides the exit code.
+--consistency sets the consistency level of the reads, which determines what they may return:
 
---transactions adds as many callers that send requests with several keys: EXEC, WATCH, Transact,
-scripts, MSET, MGET, RENAME, LMOVE and BLPOP. These must be strictly serializable. A hash tag
-in --prefix keeps their keys in one partition.
+  linearizable, lease   the latest write
+  session               a value at least as recent as any that the caller has seen
+  bounded               a value no more than --max-age out of date
+  local                 any earlier write
 
-Ctrl-C ends the work early and checks the history so far. The keys are deleted unless the
-check finds a problem with them.`,
+For the last three levels, the report also shows whether the reads happened to be linearizable.
+With --judge linearizable, that result determines the exit code.
+
+--transactions adds the same number of callers again. They send multi-key requests (EXEC, WATCH,
+Transact, scripts, MSET, MGET, RENAME, LMOVE and BLPOP), which must be strictly serializable. To
+keep their keys in one partition, put a hash tag in --prefix.
+
+Press Ctrl-C to stop early and check the history recorded so far. The keys are deleted afterward,
+unless the check finds a problem with them.`,
 		Example: `  vega-client check
-  vega-client check --duration 1m                       and kill -9 a node meanwhile
+  vega-client check --duration 1m      # kill -9 a node while it runs
   vega-client check --transactions
   vega-client check --consistency local --judge linearizable --duration 1m
   vega-client check --rate 0 --callers 64 --keys 32 --history history.json
-  vega-client check --duration 0                        until Ctrl-C`,
+  vega-client check --duration 0       # run until Ctrl-C`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("seed") {
 				// Keep the seed small enough to be exact in JSON and easy to type.
@@ -89,22 +94,22 @@ check finds a problem with them.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.consistency, "consistency", "linearizable",
-		"`LEVEL` of the reads: linearizable, lease, session, bounded or local")
-	flags.DurationVarP(&f.duration, "duration", "d", 10*time.Second, "duration of the work; 0: until Ctrl-C")
-	flags.IntVarP(&f.callers, "callers", "c", 8, "number of goroutines; each sends one request at a time")
-	flags.IntVar(&f.keys, "keys", 8, "number of registers, and also of counters, in use at the same time")
+		"consistency `LEVEL` for reads: linearizable, lease, session, bounded or local")
+	flags.DurationVarP(&f.duration, "duration", "d", 10*time.Second, "how long to send requests; 0 runs until Ctrl-C")
+	flags.IntVarP(&f.callers, "callers", "c", 8, "number of concurrent callers; each sends one request at a time")
+	flags.IntVar(&f.keys, "keys", 8, "number of registers in use at a time, plus the same number of counters")
 	flags.Float64Var(&f.rate, "rate", 1000,
-		"approximate requests per second of all callers; 0: as fast as replies arrive")
-	flags.DurationVar(&f.maxAge, "max-age", time.Second, "maximum age of a bounded read")
+		"approximate total requests per second; 0 sends as fast as replies arrive")
+	flags.DurationVar(&f.maxAge, "max-age", time.Second, "maximum staleness of a bounded read")
 	flags.StringVar(&f.judge, "judge", judgeLevel,
-		"`WHAT` sets the exit code: level (the guarantee of the reads' level) or linearizable")
-	flags.StringVar(&f.prefix, "prefix", "check:", "`PREFIX` of the keys; the run adds its seed and time")
+		"`WHAT` determines the exit code: level (the guarantee of --consistency) or linearizable")
+	flags.StringVar(&f.prefix, "prefix", "check:", "key `PREFIX`; the seed and the current time are appended")
 	flags.Uint64Var(&f.seed, "seed", 0,
-		"use the seed of an earlier run to repeat its requests (default: random, printed)")
-	flags.BoolVar(&f.txns, "transactions", false, "also check requests with several keys")
+		"random seed, to reproduce the requests of an earlier run (default: chosen at random and printed)")
+	flags.BoolVar(&f.txns, "transactions", false, "also check multi-key requests")
 	flags.BoolVar(&f.keep, "keep", false, "do not delete the keys at the end")
 	flags.StringVar(&f.historyFile, "history", "", "write all requests and replies to `FILE`, one JSON object per line")
-	flags.StringVar(&f.htmlFile, "html", "", "write a picture of the first illegal history to `FILE`, for a browser")
+	flags.StringVar(&f.htmlFile, "html", "", "write an HTML visualization of the first illegal history to `FILE`")
 	return cmd
 }
 
@@ -121,11 +126,11 @@ func (f *checkFlags) options(a *app) (o checker.Options, err error) {
 	case f.judge != judgeLevel && f.judge != judgeStrict:
 		return o, usagef("--judge %s: use %s or %s", f.judge, judgeLevel, judgeStrict)
 	case f.callers < 1 || f.callers > 1000:
-		return o, usagef("--callers %d: from 1 to 1000", f.callers)
+		return o, usagef("--callers %d: must be from 1 to 1000", f.callers)
 	case f.keys < 1 || f.keys > 10_000:
-		return o, usagef("--keys %d: from 1 to 10000", f.keys)
+		return o, usagef("--keys %d: must be from 1 to 10000", f.keys)
 	case f.duration < 0 || f.rate < 0 || f.maxAge <= 0:
-		return o, usagef("--duration and --rate must not be negative, --max-age must be above zero")
+		return o, usagef("--duration and --rate must not be negative, and --max-age must be positive")
 	}
 	// Use a new prefix for each run. Otherwise, keys left over from a run with the same seed would
 	// look like lost writes.
@@ -159,7 +164,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 			note(string(p))
 		}
 	}
-	a.informf(a.errStyle().dim("checking %s, %s reads, keys %s…, seed %d; Ctrl-C stops and checks"),
+	a.informf(a.errStyle().dim("checking %s, %s reads, keys %s…, seed %d; press Ctrl-C to stop early"),
 		a.conn.address, f.consistency, f.prefix, f.seed)
 	r, err := checker.Run(ctx, db, o)
 	line.wipe()
@@ -233,7 +238,7 @@ func (a *app) checkTick(t checker.Tick, of time.Duration) string {
 		text = bar(float64(t.Elapsed)/float64(of)) + "  " + text
 	}
 	if t.Silent > 0 {
-		text += a.errStyle().yellow(fmt.Sprintf("  no answer for %.0f s", t.Silent.Seconds()))
+		text += a.errStyle().yellow(fmt.Sprintf("  no response for %.0f s", t.Silent.Seconds()))
 	}
 	return text
 }

@@ -36,10 +36,10 @@ func TestCheck_FindsAServerThatKeepsItsPromisesLegal(t *testing.T) {
 		}
 	}
 	if op.Key == "" {
-		t.Error("the history is empty")
+		t.Error("the history file contains no operations")
 	}
 	w.run(t, "check", "--duration", "100ms", "--keep", "--consistency", "bounded", "--prefix", "mine/").
-		want(t, exitOK, "~keys that start with mine/42-", "~checking")
+		want(t, exitOK, "~keys with the prefix mine/42-", "~checking")
 	w.run(t, "scan", "--prefix", "mine/42-").want(t, exitOK, "~mine/42-", "")
 }
 
@@ -61,15 +61,15 @@ func TestCheck_IllegalTransactionsSetTheExitCode(t *testing.T) {
 	}
 	f := &checkFlags{consistency: "linearizable", judge: judgeLevel}
 	const want = `transactions: 2 ok, 1 failed, 0 with unknown outcome
-never successful, and so not checked: RENAME
-illegal: it does not hold that transactions are strictly serializable
+not checked because they never succeeded: RENAME
+illegal: violated the guarantee that transactions are strictly serializable
 lost value: a lacks 1
 `
 	if text := checkText(f, r, style{}); !strings.Contains(text, want) {
-		t.Error(text)
+		t.Errorf("checkText() = %q, want it to contain %q", text, want)
 	}
 	if err, ok := f.judged(r).(*silentError); !ok || err.code != exitCheck {
-		t.Errorf("the result is %v", err)
+		t.Errorf("exitError() = %v, want exit code 9", err)
 	}
 }
 
@@ -91,12 +91,12 @@ func TestCheck_CatchesALostWrite(t *testing.T) {
 	if err := <-thief; err != nil {
 		t.Fatal(err)
 	}
-	r.want(t, exitCheck, "~illegal: it does not hold that writes and reads are linearizable", "~checking")
-	if !strings.Contains(r.out, "keys that start with check:42-") {
-		t.Errorf("the evidence is gone:\n%s", r.out)
+	r.want(t, exitCheck, "~illegal: violated the guarantee that writes and reads are linearizable", "~checking")
+	if !strings.Contains(r.out, "keys with the prefix check:42-") {
+		t.Errorf("output does not say that the keys were kept for inspection:\n%s", r.out)
 	}
 	if text, err := os.ReadFile(html); err != nil || !bytes.Contains(text, []byte("<html")) {
-		t.Errorf("reading the picture returned %v and %.100s, want HTML", err, text)
+		t.Errorf("reading the visualization returned %v and %.100s, want HTML", err, text)
 	}
 }
 
@@ -130,7 +130,8 @@ func TestCheck_EndsWithCtrlCAndJudges(t *testing.T) {
 		AsLinearizable *history.Report `json:"as_linearizable"`
 	}
 	if err := json.Unmarshal(out.Bytes(), &r); err != nil || code != exitOK || r.Verdict != "legal" || r.Promised.Ops == 0 || r.AsLinearizable == nil {
-		t.Errorf("exit code %d, %v\n%s%s", code, err, out.String(), errOut.String())
+		t.Errorf("interrupted check: exit code %d, decoding error %v; want exit code 0 and a legal verdict\n%s%s",
+			code, err, out.String(), errOut.String())
 	}
 }
 
@@ -158,21 +159,22 @@ func TestCheck_ShowsWhatAWeakLevelCosts(t *testing.T) {
 	r := &checker.Result{History: stale, Promised: history.Check(stale, history.Options{}), AsLinearizable: &strict}
 	f := &checkFlags{consistency: "local", judge: judgeLevel}
 	text := checkText(f, r, style{})
-	for _, part := range []string{"legal: writes are linearizable, and reads return values that were written\n", "not linearizable; local reads do not guarantee that. Example:\n", `client 1: get k → "a", version 1`} {
+	for _, part := range []string{"legal: writes are linearizable, and reads return values that were written\n",
+		"not linearizable, which is allowed for local reads. Example:\n", `client 1: get k → "a", version 1`} {
 		if !strings.Contains(text, part) {
-			t.Errorf("%q is missing in\n%s", part, text)
+			t.Errorf("checkText() does not contain %q:\n%s", part, text)
 		}
 	}
 	if err := f.judged(r); err != nil {
-		t.Errorf("by its level it is legal: %v", err)
+		t.Errorf("exitError() with --judge level = %v, want nil", err)
 	}
 	f.judge = judgeStrict
 	if err, ok := f.judged(r).(*silentError); !ok || err.code != exitCheck {
-		t.Errorf("as linearizable it is illegal, not %v", err)
+		t.Errorf("exitError() with --judge linearizable = %v, want exit code 9", err)
 	}
 	r.AsLinearizable = nil
 	r.Unread = 1
 	if err, ok := f.judged(r).(*silentError); !ok || err.code != exitUndecided {
-		t.Errorf("with an unread key nothing is known, not %v", err)
+		t.Errorf("exitError() with an unread key = %v, want exit code 11", err)
 	}
 }

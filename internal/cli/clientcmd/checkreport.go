@@ -19,13 +19,14 @@ func checkText(f *checkFlags, r *checker.Result, s style) string {
 		inSeconds(r.Took.Seconds()), f.callers, f.consistency,
 		status.Thousands(r.Promised.OK), status.Thousands(r.Promised.Failed),
 		status.Thousands(r.Promised.Unknown))
-	fmt.Fprintf(&out, "longest time without an answer: %s\n", r.Silence.Round(time.Millisecond))
+	fmt.Fprintf(&out, "longest time without a response: %s\n", r.Silence.Round(time.Millisecond))
 	if r.Full {
 		out.WriteString(
-			"the work ended early because the history was full: use a lower --rate or a shorter --duration\n")
+			"stopped early because the history was full: use a lower --rate or a shorter --duration\n")
 	}
 	if r.Unread > 0 {
-		out.WriteString(s.yellow(fmt.Sprintf("%s keys could not be read at the end: writes to them may be missing\n",
+		out.WriteString(s.yellow(fmt.Sprintf("%s keys could not be read at the end, so lost writes to them "+
+			"may have gone undetected\n",
 			status.Thousands(r.Unread))))
 	}
 	fmt.Fprintf(&out, "%s: %s\n", verdictText(r.Promised.Verdict, s), promised(f, r.Promised.Verdict))
@@ -35,14 +36,14 @@ func checkText(f *checkFlags, r *checker.Result, s style) string {
 		case history.Legal:
 			out.WriteString("the reads were also linearizable\n")
 		case history.Illegal:
-			fmt.Fprintf(&out, "%s; %s reads do not guarantee that. Example:\n",
+			fmt.Fprintf(&out, "%s, which is allowed for %s reads. Example:\n",
 				s.bold("not linearizable"), f.consistency)
 			example := *strict
 			example.MoreProblems += max(len(strict.Problems)-1, 0)
 			example.Problems = strict.Problems[:min(1, len(strict.Problems))]
 			writeProblems(&out, &example)
 		default:
-			out.WriteString("it is unknown whether the reads were linearizable\n")
+			out.WriteString("could not determine whether the reads were linearizable\n")
 		}
 	}
 	if r.Transactions != nil {
@@ -57,7 +58,7 @@ func writeTransactions(out *strings.Builder, r *checker.TransactionReport, s sty
 	fmt.Fprintf(out, "transactions: %s ok, %s failed, %s with unknown outcome\n",
 		status.Thousands(total.OK), status.Thousands(total.Failed), status.Thousands(total.Unknown))
 	if forms := r.Untested(); len(forms) > 0 {
-		out.WriteString(s.yellow("never successful, and so not checked: "+strings.Join(forms, ", ")) + "\n")
+		out.WriteString(s.yellow("not checked because they never succeeded: "+strings.Join(forms, ", ")) + "\n")
 	}
 	fmt.Fprintf(out, "%s: %s\n", verdictText(r.Verdict, s),
 		withVerdict("transactions are strictly serializable", r.Verdict))
@@ -92,9 +93,9 @@ func withVerdict(guarantee string, v history.Verdict) string {
 	case history.Legal:
 		return guarantee
 	case history.Illegal:
-		return "it does not hold that " + guarantee
+		return "violated the guarantee that " + guarantee
 	}
-	return "the search was given up; whether " + guarantee + " is not known"
+	return "could not determine whether " + guarantee + " (search limit reached)"
 }
 
 func writeProblems(out *strings.Builder, r *history.Report) {
@@ -105,7 +106,7 @@ func writeProblems(out *strings.Builder, r *history.Report) {
 		fmt.Fprintf(out, "and %s more\n", status.Thousands(r.MoreProblems))
 	}
 	if len(r.Undecided) > 0 {
-		fmt.Fprintf(out, "given up for %s\n", strings.Join(r.Undecided, ", "))
+		fmt.Fprintf(out, "search limit reached for %s\n", strings.Join(r.Undecided, ", "))
 	}
 }
 
@@ -117,7 +118,7 @@ func writeRest(out *strings.Builder, f *checkFlags, r *checker.Result) {
 		if r.Clean != nil {
 			why = ": " + plainMessage(r.Clean)
 		}
-		fmt.Fprintf(out, "%s keys that start with %s are left in the store%s\n",
+		fmt.Fprintf(out, "%s keys with the prefix %s were left on the server%s\n",
 			status.Thousands(r.Left), f.prefix, why)
 	}
 	fmt.Fprintf(out, "seed %d\n", f.seed)

@@ -22,15 +22,16 @@ import (
 func (a *app) clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Show or change a cluster: nodes, placement, shared settings",
-		Long: `Show or change a cluster: nodes, placement of replicas, shared settings. A single server
-is a cluster of one node, so status, settings and users work there, too. backup, restore,
-history and undo are commands of their own.
+		Short: "Inspect or change a cluster's nodes, placement and settings",
+		Long: `Inspect or change a cluster's nodes, replica placement and shared settings. A single server
+counts as a one-node cluster, so status, settings and users work there too. See also the
+top-level commands backup, restore, history and undo.
 
-Any node can execute these commands. --addr accepts several addresses, separated by commas,
-and uses the first that answers. The user must be an administrator.
+You can send these commands to any node. If --addr lists several addresses, separated by
+commas, the first one that responds is used. You must be an administrator.
 
-A NODE is a name as in cluster nodes, an address (host:port), or at least 4 digits of an id.`,
+NODE is a name as shown by cluster nodes, an address (host:port), or at least the first
+4 digits of a node ID.`,
 		Example: `  vega-client cluster status
   vega-client cluster drain db3 --wait
   vega-client cluster settings archive s3://my-bucket/vegadb`,
@@ -78,7 +79,7 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 		return nil, err
 	}
 	if err := json.Unmarshal(text, reply); err != nil {
-		return nil, fmt.Errorf("the server's reply to %s is not the expected JSON: %w", request.Op, err)
+		return nil, fmt.Errorf("the server's reply to %s is not in the expected JSON format: %w", request.Op, err)
 	}
 	return text, nil
 }
@@ -105,12 +106,13 @@ func resolve(v *view, arg string) (*wire.NodeStatus, error) {
 	}
 	switch len(candidates) {
 	case 0:
-		return nil, notFoundf("there is no node %q; the nodes are %s (a node whose removal is complete is not listed)",
+		return nil, notFoundf("there is no node %q; the nodes are %s (nodes that have been fully removed "+
+			"are not listed)",
 			arg, strings.Join(all, ", "))
 	case 1:
 		return found, nil
 	}
-	return nil, notFoundf("%q may be %s: give one of these names", arg, strings.Join(candidates, " or "))
+	return nil, notFoundf("%q may be %s: specify one of these names", arg, strings.Join(candidates, " or "))
 }
 
 // minIDDigits is the shortest ID prefix that is accepted. It keeps a short name such as db1 from
@@ -149,7 +151,7 @@ func (a *app) findNode(ctx context.Context, name string) (*view, *wire.NodeStatu
 func (a *app) findPartition(ctx context.Context, args []string) (v *view, number int, n *wire.NodeStatus, err error) {
 	number, err = strconv.Atoi(args[0])
 	if err != nil || number < 0 {
-		return nil, 0, nil, usagef("PARTITION %q is not the number of a partition", args[0])
+		return nil, 0, nil, usagef("PARTITION %q is not a partition number", args[0])
 	}
 	v, err = a.clusterStatus(ctx)
 	if err == nil && len(args) > 1 {

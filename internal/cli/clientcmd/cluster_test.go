@@ -20,7 +20,7 @@ func TestStatus_ShowsAHealthyCluster(t *testing.T) {
 	_, w := newFakeAdminServer(t)
 	r := w.run(t, "cluster", "status", "--check")
 	r.want(t, exitOK, "~the cluster is healthy\n", "")
-	r.want(t, exitOK, "~3 nodes, 8 partitions, 3 replicas wanted of each; 12,000 keys, 9.0 MiB of memory", "")
+	r.want(t, exitOK, "~3 nodes, 8 partitions with a target of 3 replicas each; 12,000 keys, 9.0 MiB of memory", "")
 	r.want(t, exitOK, "~meta group led by db1, voters db1 db2 db3", "")
 	r.want(t, exitOK, "~db1   10.0.0.1:8342  rack-1  active", "")
 	w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is healthy", "")
@@ -32,7 +32,8 @@ func TestStatus_ShowsTransactionsAcrossPartitionsOnlyIfThereAreSeveral(t *testin
 	for _, partitions := range []int{2, 1} {
 		st.Partitions = st.Partitions[:partitions]
 		if text := newView(&st).transactionsText(layout{}); (text != "") != (partitions > 1) {
-			t.Errorf("%d partitions: %q", partitions, text)
+			t.Errorf("with %d partitions, transactionsText() = %q, want text only if there are several",
+				partitions, text)
 		}
 	}
 }
@@ -47,7 +48,8 @@ func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
 		verbose := w.run(t, "cluster", command, "--verbose").out
 		for _, text := range internal {
 			if strings.Contains(plain, text) || !strings.Contains(verbose, text) {
-				t.Errorf("%q belongs only in the second output:\n%s\n%s", text, plain, verbose)
+				t.Errorf("%q should appear only with --verbose; output without and with it:\n%s\n%s",
+					text, plain, verbose)
 			}
 		}
 	}
@@ -64,7 +66,7 @@ func TestNodes_ClaimsNoKeysMemoryOrLagOfANodeThatIsDown(t *testing.T) {
 	for line := range strings.Lines(out) {
 		unknown := strings.Contains(strings.Join(strings.Fields(line), " "), "– – –")
 		if unknown != strings.Contains(line, "db3") {
-			t.Errorf("only db3 should have no figures:\n%s", out)
+			t.Errorf("want dashes for keys, memory and lag only in the row for db3, got:\n%s", out)
 		}
 	}
 }
@@ -81,12 +83,12 @@ func TestStatus_ReportsProblems(t *testing.T) {
 		{"two nodes are down", func(st *wire.ClusterStatus) { st.Nodes[1].State, st.Nodes[2].State = wire.NodeDown, wire.NodeDown },
 			[]string{"is unavailable", "8 partitions without a majority of replicas: 0–7", "vega-server recover"}},
 		{"a leader is missing", func(st *wire.ClusterStatus) { st.Partitions[4].Leader = "" }, []string{"is unavailable", "1 partition without a leader: number 4"}},
-		{"a copy is behind", func(st *wire.ClusterStatus) {
+		{"a replica is behind", func(st *wire.ClusterStatus) {
 			st.Partitions[4].Replicas[1].State = "snapshot"
 			st.Partitions[4].Replicas[1].Match = 17
 		},
 			[]string{"is degraded", "1 partition with a replica that is catching up: number 4"}},
-		{"a copy is missing", func(st *wire.ClusterStatus) { st.Partitions[7].Replicas = st.Partitions[7].Replicas[:2] },
+		{"a replica is missing", func(st *wire.ClusterStatus) { st.Partitions[7].Replicas = st.Partitions[7].Replicas[:2] },
 			[]string{"is degraded", "1 partition with fewer live replicas than wanted: number 7"}},
 		{"the meta group has no leader", func(st *wire.ClusterStatus) { st.Meta.Leader = "" }, []string{"is degraded", "the meta group has no leader", "led by nobody"}},
 	} {
@@ -159,11 +161,11 @@ func TestStatus_NamesDamagedCopies(t *testing.T) {
 func TestStatus_SaysHowManyReplicasAreYetToMove(t *testing.T) {
 	st := &wire.ClusterStatus{Moves: make([]wire.MoveStatus, 4), MovesWaiting: 1240}
 	if text := summary(st); !strings.Contains(text, "4 replicas on the way, 1,240 to come") {
-		t.Errorf("it says:\n%s", text)
+		t.Errorf("summary does not count the pending moves:\n%s", text)
 	}
 	st.Paused = true
 	if text := summary(st); strings.Contains(text, "to come") {
-		t.Errorf("while moves are paused it says:\n%s", text)
+		t.Errorf("summary counts pending moves although placement is paused:\n%s", text)
 	}
 }
 
@@ -206,15 +208,16 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 	}
 	for _, r := range f.asked() {
 		if r.Op != wire.AdminUndrain || r.Node != nodeB {
-			t.Errorf("asked for %+v", r)
+			t.Errorf("server received %+v, want a request to undrain db2", r)
 		}
 	}
-	w.run(t, "cluster", "drain", "3f2a").want(t, exitNotFound, "", "~\"3f2a\" may be db1 (10.0.0.1:8342, active) or db2 (10.0.0.2:8342, active): give one of these names")
+	w.run(t, "cluster", "drain", "3f2a").want(t, exitNotFound, "", `~"3f2a" may be db1 (10.0.0.1:8342, `+
+		"active) or db2 (10.0.0.2:8342, active): specify one of these names")
 	for _, other := range []string{"db", "91b", "db2:7012", "db2/91bc", "/3f2a"} {
 		w.run(t, "cluster", "drain", other).want(t, exitNotFound, "", "~there is no node")
 	}
 	w.run(t, "cluster", "drain", "10.0.0.9:8342").want(t, exitNotFound, "", "~there is no node \"10.0.0.9:8342\"; the nodes are db1, db2, db3")
-	w.run(t, "cluster", "remove", "db4", "--force").want(t, exitNotFound, "", "~a node whose removal is complete is not listed")
+	w.run(t, "cluster", "remove", "db4", "--force").want(t, exitNotFound, "", "~nodes that have been fully removed are not listed")
 	w.run(t, "--json", "cluster", "drain", "").want(t, exitNotFound, "", `~"status":"NOT_FOUND"`)
 }
 
@@ -222,24 +225,26 @@ func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "db3 is being drained\n",
 		"~warning: without it the cluster has 2 nodes: each partition will have 2 replicas instead of 3\n"+
-			"to see the progress: vega-client cluster status; "+
-			"to wait until it is empty: vega-client cluster drain db3 --wait\n")
-	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "~was being drained already", "~warning")
+			"to see progress: vega-client cluster status; to wait until it is empty: vega-client cluster "+
+			"drain db3 --wait\n")
+	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "~was already being drained", "~warning")
 	w.run(t, "cluster", "undrain", "db3").want(t, exitOK, "~may hold replicas again", "")
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement is paused\n", "")
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement was already paused\n", "")
-	w.run(t, "cluster", "resume").want(t, exitOK, "placement continues\n", "")
-	w.run(t, "cluster", "rebalance").want(t, exitOK, "the cluster checks the placement and starts the necessary moves\n", "~rebalance --wait\n")
+	w.run(t, "cluster", "resume").want(t, exitOK, "placement has resumed\n", "")
+	w.run(t, "cluster", "rebalance").want(t, exitOK, "the cluster is checking the placement and will start "+
+		"any necessary moves\n", "~rebalance --wait\n")
 	w.run(t, "--json", "cluster", "rebalance").want(t, exitOK, `{"epoch":13,"changed":true}`+"\n", "")
-	w.run(t, "cluster", "transfer", "7", "db3").want(t, exitOK, "~the leadership of partition 7 moves to db3", "")
+	w.run(t, "cluster", "transfer", "7", "db3").want(t, exitOK, "~the leadership of partition 7 is moving to db3", "")
 	w.run(t, "cluster", "remove", "db3").want(t, exitOK, "~is being removed", "~to wait until it is no longer a member: vega-client cluster remove db3 --wait\n")
-	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "db3 is no longer a member\n", "~to wait until all replicas exist again: vega-client cluster status --wait\n")
+	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "db3 is no longer a member\n",
+		"~to wait until its replicas have been recreated: vega-client cluster status --wait\n")
 	asked := f.asked()
 	if last := asked[len(asked)-1]; last.Op != wire.AdminRemove || !last.Force || last.Node != nodeC {
-		t.Errorf("asked for %+v", last)
+		t.Errorf("last request = %+v, want a forced removal of db3", last)
 	}
 	if transfer := asked[len(asked)-3]; transfer.Partition == nil || *transfer.Partition != 7 {
-		t.Errorf("asked for %+v", transfer)
+		t.Errorf("transfer request = %+v, want partition 7", transfer)
 	}
 	f.change(func(f *fakeAdminServer) { f.status.Nodes[0].State = wire.NodeDown })
 	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "~", "~warning: 8 partitions without a majority when db3 is gone: 0–7")
@@ -260,7 +265,7 @@ func TestCluster_RequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
 	f.change(func(f *fakeAdminServer) { f.unheard = 1 })
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement was already paused\n", "")
 	if n := len(f.asked()); n != 2 {
-		t.Errorf("asked %d times", n)
+		t.Errorf("server received %d requests, want 2", n)
 	}
 }
 
@@ -296,8 +301,9 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 		})
 		w.run(t, "cluster", "remove", "db3", "--wait").want(t, exitOK, "~db3 is no longer a member: ", "~")
 		f.change(func(f *fakeAdminServer) { f.status, f.look = threeNodes(), nil })
-		w.run(t, "cluster", "drain", "db3", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~not yet after")
-		w.run(t, "cluster", "drain", "db3", "--within", "1ms").want(t, exitUsage, "", "~is the time limit for --wait")
+		w.run(t, "cluster", "drain", "db3", "--wait", "--within", "1ms").want(t, exitNotYet, "",
+			"~still not done after")
+		w.run(t, "cluster", "drain", "db3", "--within", "1ms").want(t, exitUsage, "", "~--within requires --wait")
 	})
 }
 
@@ -334,7 +340,7 @@ func TestDrain_WaitEndsWhenTheDrainIsCancelled(t *testing.T) {
 				}
 			}
 		})
-		w.run(t, "cluster", "drain", "db3", "--wait").want(t, exitNotYet, "", "~somebody has cancelled this")
+		w.run(t, "cluster", "drain", "db3", "--wait").want(t, exitNotYet, "", "~someone canceled the operation")
 	})
 }
 
@@ -359,7 +365,7 @@ func TestCluster_AgesOfNodeStatesUseTheClustersClock(t *testing.T) {
 	}{
 		{"down for a moment", func(n *wire.NodeStatus) { n.State, n.Since = wire.NodeDown, now-300 }, "  down 1s  "},
 		{"down for longer", func(n *wire.NodeStatus) { n.State, n.Since = wire.NodeDown, now-3_723_000 }, "  down 1h 2m  "},
-		{"down, nobody knows since when", func(n *wire.NodeStatus) { n.State = wire.NodeDown }, "  down  "},
+		{"down since an unknown time", func(n *wire.NodeStatus) { n.State = wire.NodeDown }, "  down  "},
 		{"down while it is drained", func(n *wire.NodeStatus) { n.State, n.Draining, n.Since = wire.NodeDown, true, now-5000 }, "  down 5s, draining  "},
 		{"draining", func(n *wire.NodeStatus) { n.State, n.Draining, n.Since = wire.NodeDraining, true, now-65_000 }, "  draining 1m 5s  "},
 		{"leaving", func(n *wire.NodeStatus) {
@@ -368,7 +374,7 @@ func TestCluster_AgesOfNodeStatesUseTheClustersClock(t *testing.T) {
 			n.Leaving = true
 			n.Since = now - 5000
 		}, "  leaving 5s  "},
-		{"since tomorrow", func(n *wire.NodeStatus) { n.State, n.Since = wire.NodeJoining, now+86_400_000 }, "  joining 1s  "},
+		{"timestamp in the future", func(n *wire.NodeStatus) { n.State, n.Since = wire.NodeJoining, now+86_400_000 }, "  joining 1s  "},
 	} {
 		st := threeNodes()
 		st.TimeMs = now
@@ -391,7 +397,7 @@ func TestCluster_AgesOfNodeStatesUseTheClustersClock(t *testing.T) {
 	}
 	f.change(func(f *fakeAdminServer) { f.status = st })
 	if r := w.run(t, "cluster", "status"); strings.Contains(r.out, "fewer live replicas") {
-		t.Error(r.out)
+		t.Errorf("status reports replicas of a drained node as missing:\n%s", r.out)
 	}
 }
 
@@ -404,10 +410,11 @@ func TestCluster_NameOrAddressOfTwoNodesIsRefused(t *testing.T) {
 	})
 	for _, both := range []string{"db3", "db3:8342", "10.0.0.3:8342"} {
 		w.run(t, "cluster", "remove", both).want(t, exitNotFound, "",
-			`~"`+both+`" may be db3/3f2a (10.0.0.3:8342, down) or db3/91bc (10.0.0.3:8342, active): give one of these names`)
+			`~"`+both+`" may be db3/3f2a (10.0.0.3:8342, down) or db3/91bc (10.0.0.3:8342, active): `+
+				"specify one of these names")
 	}
 	if n := len(f.asked()); n != 0 {
-		t.Errorf("asked for %+v", f.asked())
+		t.Errorf("server received %+v, want no requests", f.asked())
 	}
 	w.run(t, "cluster", "remove", "db3/3f2a", "--force").want(t, exitOK, "db3/3f2a is no longer a member\n", "~")
 }
@@ -445,9 +452,10 @@ func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 		})
 		w.run(t, "cluster", "rebalance", "--wait").want(t, exitOK, "~the cluster is balanced: 6 replicas moved", "")
 		f.change(func(f *fakeAdminServer) { f.status.Partitions[1].Leader = "" })
-		w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "~is unavailable", "~not yet after 1ms: unavailable: 1 partition without a leader: number 1")
+		w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "~is unavailable",
+			"~still not done after 1ms: unavailable: 1 partition without a leader: number 1")
 		f.listener.Close()
-		w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~no answer for")
+		w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~no response for")
 	})
 }
 
@@ -472,7 +480,7 @@ func TestUsers_AreListedAndReplaced(t *testing.T) {
 	}
 	w.run(t, "cluster", "users", "--set", name).want(t, exitOK, "2 users on every node\n", "")
 	if asked := f.asked(); asked[len(asked)-1].Document != "user ops\n" {
-		t.Errorf("the server got %+v, want the users file in the last request", asked)
+		t.Errorf("server received %+v, want the users file in the last request", asked)
 	}
 	f.change(func(f *fakeAdminServer) { f.users.Stopped = []string{"node db3"} })
 	w.run(t, "cluster", "users", "--set", name).want(t, exitOK, "2 users on every running node\n", "~node db3")
@@ -494,11 +502,11 @@ func TestCluster_ReportsUsageErrors(t *testing.T) {
 		{"did you mean vega-client history?", []string{"history"}},
 		{"did you mean vega-client undo?", []string{"undo", "--before", "last"}},
 		{"NODE is missing", []string{"drain"}},
-		{"PARTITION \"x\" is not the number", []string{"transfer", "x", "y"}},
+		{`PARTITION "x" is not a partition number`, []string{"transfer", "x", "y"}},
 		{"NODE is missing", []string{"transfer", "1"}},
 		{"unexpected argument", []string{"settings", "a", "b", "c"}},
-		{"--within is the time limit", []string{"rebalance", "--within", "1s"}},
-		{"--within is the time limit", []string{"remove", "db3", "--within", "1s"}},
+		{"--within requires --wait", []string{"rebalance", "--within", "1s"}},
+		{"--within requires --wait", []string{"remove", "db3", "--within", "1s"}},
 	} {
 		r := w.run(t, append([]string{"cluster"}, c.args...)...)
 		r.want(t, exitUsage, "", "~"+c.message)
@@ -539,7 +547,7 @@ func TestTables_FitTheirWidthWhereTheyCan(t *testing.T) {
 	out := v.nodesTable(l, world{}.build(nil, nil, nil).Now()) + v.partitionsTable(l, partitions) + v.movesTable(l)
 	for line := range strings.Lines(out) {
 		if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > 100 {
-			t.Errorf("%d columns: %s", n, line)
+			t.Errorf("line is %d characters wide, want at most 100: %s", n, line)
 		}
 	}
 }

@@ -15,11 +15,12 @@ func (a *app) clusterDrainCommand() *cobra.Command {
 	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Move a node's replicas elsewhere; it stays a member",
-		Long: `Move all replicas and leaderships of a node to other nodes, for example before a longer service
-of its machine. The node stays a member, and clients are not interrupted. The cluster does the
-work, so you may interrupt this command; undrain cancels the drain. To remove a node instead,
-use remove.`,
+		Short: "Move all replicas off a node without removing it from the cluster",
+		Long: `Move all replicas and leaderships off a node, for example before lengthy maintenance on its
+machine. The node remains a member of the cluster, and clients are not interrupted.
+
+The drain runs in the background and continues if you interrupt this command. To cancel it,
+use undrain. To take the node out of the cluster, use remove instead.`,
 		Example: `  vega-client cluster drain db3 --wait
   vega-client cluster drain 10.0.0.3:8342`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,7 +46,7 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 func (a *app) begin(ctx context.Context, request wire.AdminRequest, done, already, until, command string) error {
 	err := a.change(ctx, request, done, already)
 	if err == nil {
-		a.informf("to see the progress: vega-client cluster status; to wait until %s: vega-client cluster %s",
+		a.informf("to see progress: vega-client cluster status; to wait until %s: vega-client cluster %s",
 			until, command)
 	}
 	return err
@@ -83,14 +84,14 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	})
 	switch {
 	case undone:
-		return notYet(name + " is no longer being emptied: somebody has cancelled this")
+		return notYet(name + " is no longer being drained: someone canceled the operation")
 	case err != nil:
 		if ctx.Err() != nil {
-			undo := "; vega-client cluster undrain " + name + " cancels it"
+			undo := "; run vega-client cluster undrain " + name + " to cancel it"
 			if request.Force {
 				undo = ""
 			}
-			a.informf("it continues without this command%s", undo)
+			a.informf("the operation continues in the background%s", undo)
 		}
 		return err
 	}
@@ -137,7 +138,7 @@ func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) st
 func (a *app) clusterUndrainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "undrain NODE",
-		Short:   "Cancel a drain: the node may hold replicas again",
+		Short:   "Cancel a drain so that the node can hold replicas again",
 		Example: `  vega-client cluster undrain db3`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, n, err := a.findNode(cmd.Context(), args[0])
@@ -156,21 +157,21 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node from the cluster permanently",
-		Long: `Move all replicas of a node to other nodes, as drain does, and then end its membership. The
-node's id can never be used again: to come back, its machine needs an empty data directory.
+		Long: `Move all replicas off a node, as drain does, and then remove it from the cluster. The node's ID
+can never be used again, so the machine needs an empty data directory to rejoin.
 
-With --force, a node that is down and will not come back is removed immediately, for example if its
-disk is lost. Its partitions get new replicas from the remaining copies. With --wait, the command
-waits until that is done. If a partition has no majority left, this does not help: start the node
-again, restore a backup, or use 'vega-server recover'.`,
+Use --force to immediately remove a node that is down and will not come back, for example
+because its disk has failed. Its replicas are recreated from the remaining ones, and --wait
+waits for that to finish. This does not help a partition that has lost its majority. In that
+case, restart the node, restore a backup, or use 'vega-server recover'.`,
 		Example: `  vega-client cluster remove db3 --wait
-  vega-client cluster remove db3 --force     its disk is lost`,
+  vega-client cluster remove db3 --force     # db3 has lost its disk`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminRemove, Force: force}, wait)
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "remove it immediately: the node is down and will not come back")
-	wait.bind(cmd, "wait until the node is no longer a member and other nodes have its replicas")
+	cmd.Flags().BoolVar(&force, "force", false, "immediately remove a node that is down and will not come back")
+	wait.bind(cmd, "wait until the node has been removed and its replicas exist on other nodes")
 	return cmd
 }
 
@@ -197,13 +198,13 @@ func (a *app) emptyNode(ctx context.Context, node string, request wire.AdminRequ
 	case wait.on:
 		return a.changeAndWait(ctx, request, name, wait.within)
 	case request.Op == wire.AdminDrain:
-		return a.begin(ctx, request, name+" is being drained:", name+" was being drained already",
+		return a.begin(ctx, request, name+" is being drained:", name+" was already being drained",
 			"it is empty", "drain "+name+" --wait")
 	case request.Force:
 		return a.begin(ctx, request, name+" is no longer a member:", name+" was not a member",
-			"all replicas exist again", "status --wait")
+			"its replicas have been recreated", "status --wait")
 	default:
-		return a.begin(ctx, request, name+" is being removed:", name+" was being removed already",
+		return a.begin(ctx, request, name+" is being removed:", name+" was already being removed",
 			"it is no longer a member", "remove "+name+" --wait")
 	}
 }
@@ -212,8 +213,8 @@ func (a *app) clusterTransferCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "transfer PARTITION NODE",
 		Short: "Transfer the leadership of a partition to a node",
-		Long: `Make a node the leader of a partition. It must have an up-to-date replica. Later, the cluster
-may move the leadership again to balance the nodes.`,
+		Long: `Make a node the leader of a partition. The node must hold an up-to-date replica of it. The
+cluster may later move the leadership again to balance the load.`,
 		Example: `  vega-client cluster transfer 12 db3
   vega-client cluster transfer 12 10.0.0.3:8342`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -222,7 +223,7 @@ may move the leadership again to balance the nodes.`,
 				return err
 			}
 			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminTransfer, Node: n.ID, Partition: &p},
-				fmt.Sprintf("the leadership of partition %d moves to %s", p, n.Name),
+				fmt.Sprintf("the leadership of partition %d is moving to %s", p, n.Name),
 				fmt.Sprintf("partition %d was already led by %s", p, n.Name))
 		},
 	}
@@ -234,10 +235,12 @@ func (a *app) clusterSplitCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "split PARTITION",
 		Short: "Split a partition into two",
-		Long: `Give the upper half of a partition's slots to a new partition, so that more nodes can share the
-work. The nodes copy the entries in the background, and requests only wait for an
-election. A split cannot be undone. A cluster that began without --partitions splits them
-by itself: see "vega-client cluster settings auto-split".`,
+		Long: `Move the upper half of a partition's slots to a new partition, so that more nodes can share the
+load. The nodes copy the entries in the background, and requests are delayed only by a leader
+election. A split cannot be undone.
+
+A cluster that was created without --partitions splits its partitions automatically. See
+"vega-client cluster settings auto-split".`,
 		Example: `  vega-client cluster split 3 --wait`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
@@ -266,7 +269,7 @@ by itself: see "vega-client cluster settings auto-split".`,
 	}
 	wait.bind(cmd, "wait until the new partition has a leader")
 	cmd.Flags().BoolVar(&force, "force", false,
-		"split the only partition of a cluster: afterwards, transactions across partitions are slower")
+		"allow splitting the only partition of a cluster; transactions that then span partitions are slower")
 	return cmd
 }
 
@@ -274,10 +277,10 @@ func (a *app) clusterRebalanceCommand() *cobra.Command {
 	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Balance replicas and leaders over the nodes now",
-		Long: `Compare the placement of replicas and leaders with the ideal one, and start the necessary moves.
-The cluster does this automatically at regular intervals and when nodes come and go. This command
-starts it now.`,
+		Short: "Rebalance replicas and leaders across the nodes now",
+		Long: `Compare the current placement of replicas and leaders with the ideal one, and start any moves that
+are needed. The cluster does this automatically at regular intervals and whenever nodes join or
+leave. This command triggers it immediately.`,
 		Example: `  vega-client cluster rebalance
   vega-client cluster rebalance --wait`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -289,7 +292,7 @@ starts it now.`,
 			request := wire.AdminRequest{Op: wire.AdminRebalance}
 			a.warn(v, &request)
 			if !wait.on {
-				words := "the cluster checks the placement and starts the necessary moves"
+				words := "the cluster is checking the placement and will start any necessary moves"
 				return a.begin(ctx, request, words, words,
 					"no more moves are necessary", "rebalance --wait")
 			}
@@ -320,7 +323,7 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 		}
 		moving = max(moving, len(v.Status.Moves))
 		moved = movedReplicas(before, v.Status)
-		text := fmt.Sprintf("%s moved, %s on the move", countOf(moved, "replica"), countOf(moving, "partition"))
+		text := fmt.Sprintf("%s moved, %s still moving", countOf(moved, "replica"), countOf(moving, "partition"))
 		if v.Status.Paused {
 			text += " (placement is paused)"
 		}
@@ -358,9 +361,9 @@ func movedReplicas(before, now *wire.ClusterStatus) (count int) {
 func (a *app) clusterPauseCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "pause",
-		Short: "Stop all moves of replicas until resume, for maintenance",
-		Long: `Move no replicas until resume, not even for drains. Leaders still change when nodes come and go,
-so reads and writes work.`,
+		Short: "Pause all replica moves, for example during maintenance",
+		Long: `Pause all replica moves, including those for drains, until you run resume. Leaders still change
+when nodes come and go, so reads and writes keep working.`,
 		Example: `  vega-client cluster pause`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminPause},
@@ -372,11 +375,11 @@ so reads and writes work.`,
 func (a *app) clusterResumeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "resume",
-		Short:   "Continue moves after a pause",
+		Short:   "Resume replica moves after a pause",
 		Example: `  vega-client cluster resume`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminResume},
-				"placement continues", "placement was not paused")
+				"placement has resumed", "placement was not paused")
 		},
 	}
 }
@@ -384,9 +387,10 @@ func (a *app) clusterResumeCommand() *cobra.Command {
 func (a *app) clusterSettingsCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "settings [KEY [VALUE]]",
-		Short: "List the settings that all nodes share, or set one",
-		Long: `List the settings that all nodes share, print one, or set one. A change applies to all nodes and
-is permanent. The settings of a single node are in its configuration file.`,
+		Short: "Show or change cluster settings",
+		Long: `List the cluster settings, print one of them, or change one. Cluster settings are shared by all
+nodes, and changes are persistent. Settings that apply to a single node are in that node's
+configuration file.`,
 		Example: `  vega-client cluster settings
   vega-client cluster settings replicas
   vega-client cluster settings replicas 5`,
@@ -424,7 +428,7 @@ func (a *app) printSettings(reply *wire.AdminSettingsReply, args []string) error
 		}
 		return a.printDone(s.Key+" is "+s.Value+" on every node", s.Value, nil)
 	}
-	return notFoundf("there is no setting %q; vega-client cluster settings lists them", args[0])
+	return notFoundf("there is no setting %q; to list the settings, run: vega-client cluster settings", args[0])
 }
 
 func (a *app) printSettingsTable(reply *wire.AdminSettingsReply) error {

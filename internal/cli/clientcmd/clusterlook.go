@@ -22,23 +22,24 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Print the state of the cluster, its nodes, and moves in progress",
-		Long: `Print the state of the cluster, its nodes, and the replicas that are being moved:
+		Short: "Show the cluster's health, its nodes and any moves in progress",
+		Long: `Show the cluster's health, its nodes, and the replicas that are being moved. The health is one of:
 
-  healthy      every partition works and has all its replicas. The cluster survives the loss
-               of any one node, unless the same line says that it is too small for that
-  degraded     every partition works, but nodes, replicas or links are missing, or replicas differ
-  unavailable  some partition does not work, or a new cluster does not take writes yet
+  healthy      every partition is available and has all its replicas. The cluster can survive
+               the loss of any one node, unless the same line says that it is too small for that
+  degraded     every partition is available, but nodes, replicas or links are missing, or
+               replicas have diverged
+  unavailable  at least one partition is unavailable, or a new cluster is not accepting writes yet
 
-If writes have crossed partitions in the last minute, it also lists the scripts and keys
-that did so most often, each with a hash tag that would keep its keys in one partition.
+If any writes spanned partitions in the last minute, the output also lists the scripts and keys
+most often involved, each with a hash tag that would keep its keys in one partition.
 
-With --wait, the command waits until the cluster is healthy, and no node is building a search
-index that another node has. With --check, the exit code is 10 unless it is healthy, and
-also if a node refuses writes, or if undo, the archive or the standby cannot be used.`,
+With --wait, the command waits until the cluster is healthy and no node is still building a search
+index that another node already has. With --check, the exit code is 10 if the cluster is not
+healthy, if a node is rejecting writes, or if undo, the archive or the standby is unusable.`,
 		Example: `  vega-client cluster status
   vega-client cluster status --check || alert
-  vega-client cluster status --wait --within 5m      before you restart the next node
+  vega-client cluster status --wait --within 5m      # before restarting the next node
   vega-client --json cluster status | jq '.nodes[].state'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !wait.on {
@@ -60,7 +61,7 @@ also if a node refuses writes, or if undo, the archive or the standby cannot be 
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit code 10 unless the cluster is healthy and has no problems")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with code 10 unless the cluster is healthy and has no problems")
 	wait.bind(cmd, "wait until the cluster is healthy")
 	return cmd
 }
@@ -134,7 +135,7 @@ func (a *app) layout() layout {
 
 // withVerbose adds the --verbose flag to cmd and returns cmd.
 func (a *app) withVerbose(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVar(&a.verbose, "verbose", false, "also print internal numbers, such as ids and terms")
+	cmd.Flags().BoolVar(&a.verbose, "verbose", false, "also print internal details such as IDs and Raft terms")
 	return cmd
 }
 
@@ -142,9 +143,10 @@ func (a *app) clusterNodesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "nodes",
 		Short: "List the nodes",
-		Long: `List the nodes. The columns show how many partitions a node leads and holds, its entries and
-memory, and how many log entries it has not applied yet (lag). With --json, each node is an
-object with more fields, such as its peer address and admin address.`,
+		Long: `List the nodes of the cluster. For each node, the table shows how many partitions it leads and
+holds, its number of entries, its memory use, and its lag (the number of log entries that it has
+not applied yet). With --json, each node is printed as an object with additional fields, such as
+its peer and admin addresses.`,
 		Example: `  vega-client cluster nodes
   vega-client --json cluster nodes | jq -r 'select(.state == "down") | .name'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -165,9 +167,9 @@ func (a *app) clusterPartitionsCommand() *cobra.Command {
 	var problems bool
 	cmd := &cobra.Command{
 		Use:   "partitions",
-		Short: "List the partitions and where their replicas are",
-		Long: `List the partitions with their slots, leader, followers and state. + marks a learner, which
-has no vote yet. ! marks a replica on a node that is down.`,
+		Short: "List the partitions and the locations of their replicas",
+		Long: `List the partitions with their slots, leader, followers and state. A + marks a learner (a replica
+that cannot vote yet), and a ! marks a replica whose node is down.`,
 		Example: `  vega-client cluster partitions
   vega-client cluster partitions --problems
   vega-client cluster partitions --node db3
@@ -203,8 +205,8 @@ has no vote yet. ! marks a replica on a node that is down.`,
 			return a.print(v.partitionsTable(a.layout(), chosen))
 		},
 	}
-	cmd.Flags().StringVar(&node, "node", "", "only partitions with a replica on `NODE`")
-	cmd.Flags().BoolVar(&problems, "problems", false, "only partitions with a problem")
+	cmd.Flags().StringVar(&node, "node", "", "list only partitions with a replica on `NODE`")
+	cmd.Flags().BoolVar(&problems, "problems", false, "list only partitions that have a problem")
 	return cmd
 }
 
@@ -217,10 +219,10 @@ type waitFlags struct {
 func (w *waitFlags) bind(cmd *cobra.Command, help string) {
 	cmd.Flags().BoolVar(&w.on, "wait", false, help)
 	cmd.Flags().DurationVar(&w.within, "within", 0,
-		"wait no longer than `DURATION` (exit code 10 then; the cluster goes on)")
+		"stop waiting after `DURATION` and exit with code 10; the cluster continues its work")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if w.within > 0 && !w.on {
-			return usagef("--within is the time limit for --wait: use both")
+			return usagef("--within requires --wait")
 		}
 		return nil
 	}
@@ -258,11 +260,11 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 		case !transient(err) || now.Sub(lastGood) > pollTimeout:
 			return err
 		default:
-			last = "no answer for " + span(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err)
+			last = "no response for " + span(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err)
 			line.show(last)
 		}
 		if within > 0 && now.Sub(begin) >= within {
-			return notYet(fmt.Sprintf("not yet after %s: %s", span(within), withoutBar(last)))
+			return notYet(fmt.Sprintf("still not done after %s: %s", span(within), withoutBar(last)))
 		}
 		if !timeutil.Sleep(ctx, pollEvery) {
 			return ctx.Err()

@@ -10,13 +10,13 @@ func (a *app) clusterTokenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "token",
 		Short: "Print the secret that a new node needs to join",
-		Long: `Print the secret of the cluster. A new node needs it in a file to join:
+		Long: `Print the cluster secret. To join the cluster, a new node needs this secret in a file:
 
   vega-client cluster token > cluster.secret
   vega-server --cluster-secret-file cluster.secret --join HOST:PORT …
 
-With this secret and access to a peer port, a person can read and write all data. Protect the
-file like an administrator's password.`,
+Anyone who has the secret and can reach a peer port can read and write all data, so protect
+the file as you would an administrator's password.`,
 		Example: "  (umask 077; vega-client cluster token > cluster.secret)",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var reply wire.AdminTokenReply

@@ -18,10 +18,12 @@ func (a *app) clusterUsersCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "users",
-		Short: "List the users that all nodes share, or replace them",
-		Long: `List the users with their rules. --set FILE replaces all users with those in an ACL file
-(vega-server hash-password creates the password hashes). The change applies to all nodes.
-At least one user must be an administrator: be on, and have the right to ACL SETUSER.`,
+		Short: "List or replace the cluster's users",
+		Long: `List the users and their ACL rules. With --set FILE, replace all users on all nodes with the
+users in an ACL file. To create password hashes for the file, use vega-server hash-password.
+
+At least one user must be an administrator, which means that the user is enabled ("on") and
+has permission to run ACL SETUSER.`,
 		Example: `  vega-client cluster users
   vega-client cluster users --set users.acl
   generate-users | vega-client cluster users --set -`,
@@ -49,7 +51,7 @@ At least one user must be an administrator: be on, and have the right to ACL SET
 			if file != "" && !a.json {
 				words := countOf(len(reply.Users), "user") + where
 				if reply.Open {
-					words += "; clients need no password"
+					words += "; clients can connect without a password"
 				}
 				if !reply.Changed {
 					words = "nothing changed: the cluster already has these users"
@@ -59,7 +61,7 @@ At least one user must be an administrator: be on, and have the right to ACL SET
 			return a.printUsers(&reply)
 		},
 	}
-	cmd.Flags().StringVar(&file, "set", "", "replace all users by those of `FILE`; - is standard input")
+	cmd.Flags().StringVar(&file, "set", "", "replace all users with the users in `FILE` (- for standard input)")
 	return cmd
 }
 
@@ -69,7 +71,7 @@ func (a *app) tellStopped(nodes []string) {
 		writeJSON(a.Err, map[string]any{"stopped": nodes})
 		return
 	}
-	a.notef("warning: these nodes seem to be stopped, and get the users when they return: %s",
+	a.notef("warning: these nodes seem to be stopped and will receive the users when they restart: %s",
 		resp.OneLine(strings.Join(nodes, ", ")))
 }
 
@@ -135,9 +137,9 @@ func (a *app) tellUsers(ctx context.Context) {
 		writeJSON(a.Err, map[string]any{"users": reply.Summary, "open": reply.Open})
 		return
 	}
-	a.notef("Users are not copied. Those of this cluster apply: %s", resp.OneLine(reply.Summary))
+	a.notef("Users are not copied. This cluster's own users apply: %s", resp.OneLine(reply.Summary))
 	if reply.Open {
-		a.note("warning: clients can use this data without a password; " +
-			"vega-client cluster users --set FILE changes that")
+		a.note("warning: clients can use this data without a password; to require one, run: vega-client " +
+			"cluster users --set FILE")
 	}
 }

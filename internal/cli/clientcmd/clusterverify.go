@@ -16,12 +16,12 @@ func (a *app) clusterVerifyCommand() *cobra.Command {
 		Use:   "verify",
 		Short: "Check that all replicas hold the same data",
 		Long: `Check that all replicas hold the same data. The replicas of each partition hash their keys at
-the same position of the log, and the cluster compares the hashes. This runs in the background,
-one partition at a time. It changes no data, and clients do not wait for it. The cluster also
-runs this check after an upgrade, and once per verify-interval (see cluster settings).
+the same log position, and the cluster compares the hashes. The check runs in the background,
+one partition at a time, and neither modifies data nor blocks clients. The cluster also runs it
+automatically after an upgrade and once every verify-interval (see cluster settings).
 
-The exit code is 0 if all replicas are equal, and 9 if any differ. It is 11 if no difference was
-found but a replica could not be checked, for example because its node is down.`,
+The exit code is 0 if all replicas are equal and 9 if any differ. It is 11 if no difference was
+found but some replica could not be checked, for example because its node is down.`,
 		Example: `  vega-client cluster verify
   vega-client cluster verify --within 10m
   vega-client --json cluster verify | jq 'select(.result != "equal")'`,
@@ -34,7 +34,7 @@ found but a replica could not be checked, for example because its node is down.`
 		},
 	}
 	cmd.Flags().DurationVar(&within, "within", 0,
-		"wait no longer than `DURATION` (exit code 10 then; the cluster goes on)")
+		"stop waiting after `DURATION` and exit with code 10; the cluster continues the check")
 	return cmd
 }
 
@@ -113,22 +113,22 @@ func (a *app) clusterReplaceCommand() *cobra.Command {
 	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "replace PARTITION NODE",
-		Short: "Replace a replica whose data differs with a fresh copy",
-		Long: `Delete a node's replica of one partition, and copy the data again from the partition's leader.
-Use it when cluster verify has found that replica in the minority. If the replica is the leader,
-it first hands over the leadership. The replacement waits until all other replicas are up, and
-the partition has one replica fewer until the copy is complete.
+		Short: "Replace a divergent replica with a fresh copy",
+		Long: `Delete a node's replica of one partition and copy the data again from the partition's leader.
+Use this when cluster verify reports that the replica differs from the majority. If the replica
+is the leader, it first transfers its leadership. The replacement does not start until all other
+replicas are up, and the partition runs with one replica fewer until the copy is complete.
 
-If no majority agrees, you must decide which replica is right. Make its node the leader with
-cluster transfer, and replace the others one by one with --force.`,
+If no majority of replicas agrees, you must decide which one is correct. Make its node the
+leader with cluster transfer, and then replace the others one at a time with --force.`,
 		Example: `  vega-client cluster replace 3 db2 --wait
   vega-client cluster transfer 3 db1 && vega-client cluster replace 3 db2 --force --wait`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.replaceReplica(cmd.Context(), args, force, wait)
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "replace the replica even if no majority differs from it")
-	wait.bind(cmd, "wait until the new replica has the data")
+	cmd.Flags().BoolVar(&force, "force", false, "replace the replica even if it does not differ from a majority")
+	wait.bind(cmd, "wait until the new replica has caught up")
 	return cmd
 }
 

@@ -20,7 +20,7 @@ func TestClusterVerify_ClaimsOnlyWhatWasCompared(t *testing.T) {
 		someData(t, w)
 		w.run(t, "cluster", "verify").want(t, exitOK, "all replicas are equal in 6 partitions\n", "")
 		if r := w.run(t, "--json", "cluster", "verify"); strings.Count(r.out, `"result":"equal"`) != 6 {
-			t.Errorf("the output is %q, want six equal partitions", r.out)
+			t.Errorf("cluster verify --json printed %q, want six equal partitions", r.out)
 		}
 
 		router := inprocess.StartRouter(t, c.Addrs())

@@ -54,7 +54,7 @@ func (v *view) summaryText(s layout, h status.Health) string {
 	if v.Standalone() {
 		fmt.Fprintf(&out, "  1 node, %s; %s; cluster version %d\n", partitions, data, st.PeerProtocol)
 	} else {
-		fmt.Fprintf(&out, "  %s, %s, %s wanted of each; %s\n", countOf(members, "node"),
+		fmt.Fprintf(&out, "  %s, %s with a target of %s each; %s\n", countOf(members, "node"),
 			partitions, countOf(max(st.Replicas, 1), "replica"), data)
 		fmt.Fprintf(&out, "  %s; cluster version %d\n", v.metaGroupText(), st.PeerProtocol)
 	}

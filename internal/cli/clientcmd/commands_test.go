@@ -39,7 +39,7 @@ func commandsToAPipe(t *testing.T, w world) {
 	w.run(t, "vega", "version", "greeting").want(t, exitOK, "1\n", "")
 	now := strings.TrimSpace(w.run(t, "CAS", "greeting", "1", "y", "--ttl", "3590s").out)
 	w.run(t, "ttl", "greeting").want(t, exitOK, "~35", "")
-	w.run(t, "cas", "greeting", "1", "z").want(t, exitCondition, "", "~greeting: the entry now has version "+now)
+	w.run(t, "cas", "greeting", "1", "z").want(t, exitCondition, "", "~greeting: the entry is now at version "+now)
 	w.run(t, "cas", "fresh", "7", "z").want(t, exitCondition, "", "~the key does not exist")
 	w.run(t, "version").want(t, exitOK, "~vega-client ", "")
 }
@@ -94,12 +94,12 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		{"is not supported here", []string{"backup", "-"}},
 		{"is not supported here", []string{"restore", "-"}},
 		{"write --addr before the command", []string{"del", "k", "--addr", "db:1"}},
-		{"a database is a number from 0 to 15", []string{"-n", "16", "get", "k"}},
+		{"the database must be a number from 0 to 15", []string{"-n", "16", "get", "k"}},
 		{"--url: it does not begin with", []string{"-u", "http://db", "get", "k"}},
 		{"load cannot be limited to database 3", []string{"-n", "3", "load", "x"}},
 		{"no command \"gte\"; did you mean get?", []string{"help", "gte"}},
-		{"DUMP in capitals", []string{"dump", "user:1"}},
-		{"DUMP in capitals", []string{"-n", "2", "dump", "user:1"}},
+		{"DUMP in uppercase", []string{"dump", "user:1"}},
+		{"DUMP in uppercase", []string{"-n", "2", "dump", "user:1"}},
 		{"KEY is missing", []string{"cas"}},
 		{`unexpected argument "b"`, []string{"changes", "a", "b"}},
 		{"unknown flag: --nope", []string{"--nope", "get", "k"}},
@@ -116,7 +116,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		{"unknown format", []string{"load", "x", "--format", "xml"}},
 		{"use stop or skip", []string{"load", "x", "--on-error", "explode"}},
 		{"FILE is missing", []string{"load"}},
-		{"plain lines cannot hold values", []string{"dump", "x.txt"}},
+		{"the lines format cannot store values", []string{"dump", "x.txt"}},
 		{"has no port", []string{"--addr", "localhost", "get", "k"}},
 		{"needs a password", []string{"--user", "me", "get", "k"}},
 		{"must be used together", []string{"--cert", "x", "get", "k"}},
@@ -124,7 +124,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		r := w.run(t, c.args...)
 		r.want(t, exitUsage, "", "~"+c.message)
 		if !strings.Contains(r.err, "see: vega-client") || !strings.Contains(r.err, "--help") {
-			t.Errorf("%q: no pointer to the help: %s", c.args, r.err)
+			t.Errorf("%q: error does not refer to --help: %s", c.args, r.err)
 		}
 	}
 }
@@ -204,7 +204,7 @@ func TestLoad_NamesBadLines(t *testing.T) {
 	w.run(t, "get", "c").want(t, exitOK, "3\n", "")
 	w.run(t, "--json", "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, `~"loaded":2`, "~skipped")
 	w.stdin = strings.Repeat("bad\n", 50)
-	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 || !strings.Contains(r.err, "counted, but not printed") {
+	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 || !strings.Contains(r.err, "counted but not printed") {
 		t.Errorf("load --on-error skip printed %q, want 22 lines with the skipped records and a summary", r.err)
 	}
 	w.stdin = jsonLine("big", strings.Repeat("x", 2<<20)) + jsonLine("small", "1") // the node's limit is 1 MiB
@@ -233,7 +233,7 @@ func TestBench_ReportsAndVerifies(t *testing.T) {
 	} {
 		args = append([]string{"bench", "--records", "300", "--count", "2000", "--callers", "4", "--verify", "--seed", "7"}, args...)
 		r := w.run(t, args...)
-		r.want(t, exitOK, "~verified: every acknowledged write is there", "~seed 7")
+		r.want(t, exitOK, "~verified: no acknowledged write was lost", "~seed 7")
 		r.want(t, exitOK, "~run     2,000 requests in ", "~")
 		if strings.Contains(r.out, "errors:") {
 			t.Errorf("bench %q printed %s, want no errors", args, r.out)

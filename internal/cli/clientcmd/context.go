@@ -78,7 +78,7 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, usagef("the client's settings: %v", err)
+		return nil, usagef("read the client settings: %v", err)
 	}
 	name := cmp.Or(chosen, file.Context)
 	if name == "" {
@@ -86,13 +86,13 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 	}
 	context, ok := file.Contexts[name]
 	if !ok {
-		return nil, usagef("%s has no context %q; it has: %s",
+		return nil, usagef("%s has no context %q; available contexts: %s",
 			file.path, name, strings.Join(slices.Sorted(maps.Keys(file.Contexts)), ", "))
 	}
 	settings := map[string]string{}
 	for key, value := range context {
 		if !slices.Contains(connectionFlags, key) {
-			return nil, usagef("%s, context %s: unknown setting %q; there are: %s",
+			return nil, usagef("%s, context %s: unknown setting %q; valid settings: %s",
 				file.path, name, key, strings.Join(connectionFlags, ", "))
 		}
 		settings[key] = fmt.Sprint(value)

@@ -33,7 +33,7 @@ adr = "x"
 	w.run(t, "set", "k", "v").want(t, exitOK, "OK\n", "")
 	w.run(t, "--context", "elsewhere", "get", "k").want(t, exitUnreachable, "", "~127.0.0.1:1")
 	w.run(t, "--context", "elsewhere", "--addr", addr, "--tls-ca", cert, "--timeout", "5s", "get", "k").want(t, exitOK, "v\n", "")
-	w.run(t, "--context", "nowhere", "get", "k").want(t, exitUsage, "", "~it has: elsewhere, here, wrong")
+	w.run(t, "--context", "nowhere", "get", "k").want(t, exitUsage, "", "~available contexts: elsewhere, here, wrong")
 	w.run(t, "--context", "wrong", "get", "k").want(t, exitUsage, "", `~unknown setting "adr"`)
 
 	w.env["VEGA_CONTEXT"] = "elsewhere"

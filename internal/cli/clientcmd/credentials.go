@@ -27,7 +27,7 @@ func (s *session) password() (password string, err error) {
 	if !s.InTerminal || !s.ErrTerminal {
 		return "", usagef("--user %s needs a password: set VEGA_PASSWORD or use --password-file", s.conn.user)
 	}
-	password, err = s.ReadPassword(fmt.Sprintf("Password of %s at %s: ", s.conn.user, s.conn.address))
+	password, err = s.ReadPassword(fmt.Sprintf("Password for %s at %s: ", s.conn.user, s.conn.address))
 	s.conn.password = password
 	s.conn.hasPassword = err == nil
 	return password, err
@@ -39,7 +39,7 @@ func (s *session) readPasswordFile() (string, error) {
 	name := s.conn.passwordFile
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o007 != 0 && !s.warned {
 		s.warned = true
-		s.notef("vega-client: warning: other users can read %s; use: chmod 600 %s", name, name)
+		s.notef("vega-client: warning: other users can read %s; to fix this, run: chmod 600 %s", name, name)
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {

@@ -23,17 +23,18 @@ func (a *app) dictionaryCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "dictionary [FILE]",
-		Short: "Estimate what compression would save, and train a dictionary",
-		Long: `Train a compression dictionary on a sample of all databases, and print how much memory the
-data needs without compression, with compression, and with the dictionary. The dictionary is
-evaluated on values that were not used to train it. Nothing changes on the servers.
+		Short: "Estimate the savings from compression and train a dictionary",
+		Long: `Train a compression dictionary on a sample of all databases, and estimate how much memory the
+data needs uncompressed, compressed, and compressed with the dictionary. The dictionary is
+evaluated on values that were not used to train it. Nothing is changed on the servers.
 
-With FILE, also write the dictionary, for vega-server --compression-dictionary FILE. If a
-dictionary would not help, or FILE exists, nothing is written and the exit code is 4.
+If you give a FILE, the dictionary is saved there for vega-server --compression-dictionary FILE.
+If a dictionary would not help, or if FILE exists, nothing is written and the exit code is 4.
+Because a dictionary contains fragments of your data, the file is readable only by its owner.
 
-A dictionary contains fragments of your data, so only its owner can read the file. The command
-reads all data as a backup does, and needs the same permissions. With --from it needs no server.`,
-		Example: `  vega-client dictionary                      only print the estimate
+The command reads all data in the same way as a backup, and requires the same permissions.
+With --from, it does not need a server.`,
+		Example: `  vega-client dictionary                      # only print the estimate
   vega-client dictionary values.dict
   vega-client dictionary values.dict --from /backups/2030-01-31
   vega-client --json dictionary | jq .with_dictionary_bytes`,
@@ -59,8 +60,8 @@ reads all data as a backup does, and needs the same permissions. With --from it 
 			return a.finishDictionary(report, file, force)
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "", "read the backup or the .snap file at `PATH` instead of a server")
-	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
+	cmd.Flags().StringVar(&from, "from", "", "read the backup or .snap file at `PATH` instead of a server")
+	cmd.Flags().BoolVar(&force, "force", false, "overwrite FILE if it exists")
 	return cmd
 }
 
@@ -76,7 +77,7 @@ func checkDictionaryFile(path string, force bool) error {
 	case err == nil && !info.Mode().IsRegular():
 		return usagef("%s is not a regular file", path)
 	case err == nil && !force:
-		return refused(path+" already exists", "choose another name, or replace it with --force")
+		return refused(path+" already exists", "choose another name, or overwrite the file with --force")
 	}
 	return err
 }
@@ -109,7 +110,7 @@ func (a *app) readEntries(ctx context.Context, from string, sample *dictionary.S
 	}
 	if info, err := os.Stat(from); err == nil && !info.IsDir() {
 		if filepath.Ext(from) != ".snap" {
-			return usagef("%s is neither a backup directory nor a .snap file of VegaDB", from)
+			return usagef("%s is neither a backup directory nor a VegaDB .snap file", from)
 		}
 		return sample.ReadSnapshot(ctx, vfs.OS(), from)
 	}
@@ -147,8 +148,9 @@ func (a *app) readServer(ctx context.Context, sample *dictionary.Sample) error {
 	}
 	nodes, err := client.Open(ctx, options)
 	if err != nil {
-		return fmt.Errorf("a router cannot send the data, and its nodes at %v cannot be used from here (%s); "+
-			"run this command closer to the nodes, or use --from", options.Addresses, plainMessage(err))
+		return fmt.Errorf("a router cannot send the data, and its nodes at %v cannot be used from here "+
+			"(%s); run this command on a machine that can reach the nodes, or use --from",
+			options.Addresses, plainMessage(err))
 	}
 	defer nodes.Close()
 	return sample.ReadCluster(ctx, nodes)
@@ -193,7 +195,8 @@ func compressionAdvice(r *dictionary.Report) string {
 	case r.Compressed < r.Plain-r.Plain/20:
 		return "Use --compression. A dictionary would not save more on this data."
 	case r.TrainingValues < fewValues:
-		return "There are too few values of 96 bytes to 256 KiB to train a dictionary. Other values are not compressed."
+		return "There are too few values between 96 bytes and 256 KiB to train a dictionary. Values of " +
+			"other sizes are not compressed."
 	}
 	return "This data does not compress well. Leave compression off."
 }

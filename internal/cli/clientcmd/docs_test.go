@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 // manual is the path of docs/client.md relative to this package.
 const manual = "../../../docs/client.md"
@@ -43,7 +43,8 @@ func TestHelp_IsAsReviewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(golden) != all.String() {
-		t.Errorf("the help differs from %s; if it is meant to: go test -tags integration ./internal/cli/clientcmd -update", name)
+		t.Errorf("help output differs from %s; if the change is intended, run: go test -tags integration "+
+			"./internal/cli/clientcmd -update", name)
 	}
 }
 
@@ -86,7 +87,7 @@ func TestDocs_EveryCommandHasExamples(t *testing.T) {
 		top := !strings.Contains(name, " ")
 		if (!strings.Contains(c.Example, "vega-client "+name) &&
 			!(top && strings.Contains(c.Example, "vega-client "))) || c.Short == "" || (top && c.GroupID == "") {
-			t.Errorf("%s: an example, a short text or a group is missing", name)
+			t.Errorf("command %s is missing an example, a short description or a group", name)
 		}
 	}
 }
@@ -132,7 +133,7 @@ func TestManual_NamesOnlyFlagsThatExist(t *testing.T) {
 	}
 	for _, m := range regexp.MustCompile(`--([a-z][a-z-]+)`).FindAllStringSubmatch(string(text), -1) {
 		if !known[m[1]] {
-			t.Errorf("%s names the flag --%s, which no command has", manual, m[1])
+			t.Errorf("%s mentions the flag --%s, which no command defines", manual, m[1])
 		}
 	}
 }

@@ -21,24 +21,25 @@ func (a *app) dumpCommand() *cobra.Command {
 	var limit int64
 	cmd := &cobra.Command{
 		Use:   "dump FILE",
-		Short: "Write entries to a file",
-		Long: `Write all entries, or those with a prefix, to FILE. The format is JSONL (one object per line
-with key, value, version and expiry) or RDB, which Redis and Valkey load as their snapshot.
-It follows from the file's name or from --format. If the name ends in .gz or .zst, the file
-is compressed. FILE - is standard output.
+		Short: "Export entries to a JSONL or RDB file",
+		Long: `Write all entries, or only those with a given prefix, to FILE. Use - for standard output.
 
-RDB also stores function libraries and search indexes, but only VegaDB loads the indexes.
-JSONL and --prefix store neither, and name each one that they leave out.
+The format is determined by the file name or by --format. JSONL has one object per line, with
+the key, value, version and expiry. RDB is the snapshot format that Redis and Valkey load. If
+the name ends in .gz or .zst, the file is compressed.
 
-The file appears only when it is complete. Entries that are written during the dump may or
-may not be in it. For the state of one moment, use vega-client backup.`,
+An RDB file also includes function libraries and search indexes, although only VegaDB loads
+the indexes. With JSONL or --prefix, both are omitted, and the command lists what it skipped.
+
+The file appears only once it is complete. Entries that are written while the dump is running
+may or may not be included. For a consistent snapshot, use vega-client backup.`,
 		Example: `  vega-client dump backup.jsonl.gz
   vega-client dump users.jsonl --prefix user:
   vega-client dump - | jq -r .key
-  vega-client dump dump.rdb           # then start redis-server in this folder`,
+  vega-client dump dump.rdb           # then start redis-server in this directory`,
 		Args: cobra.MatchAll(exactly("FILE"), func(cmd *cobra.Command, args []string) error {
 			if !strings.ContainsAny(args[0], `./\`) && args[0] != "-" && !cmd.Flags().Changed("format") {
-				return usagef("write ./%s for a file, or DUMP in capitals for the Redis command", args[0])
+				return usagef("write ./%s for a file, or DUMP in uppercase for the Redis command", args[0])
 			}
 			return nil
 		}),
@@ -54,8 +55,8 @@ may not be in it. For the state of one moment, use vega-client backup.`,
 		},
 	}
 	cmd.Flags().StringVar(&format, "format", "auto",
-		"`FORMAT`: jsonl, rdb or valkey (rdb for Valkey 9); auto: by the file's name")
-	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that start with `PREFIX`")
+		"`FORMAT`: jsonl, rdb, valkey (RDB for Valkey 9), or auto to choose by file name")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "dump only keys that start with `PREFIX`")
 	cmd.Flags().Int64Var(&limit, "limit", 0, "stop after `N` entries")
 	return cmd
 }
@@ -74,7 +75,7 @@ func dumpFormat(name, file string) (loader.Format, error) {
 	case loader.Auto:
 		f = loader.JSONL
 	case loader.Lines:
-		return f, usagef("plain lines cannot hold values: use a .jsonl or .rdb file, or --format")
+		return f, usagef("the lines format cannot store values: use a .jsonl or .rdb file, or --format")
 	}
 	return f, nil
 }
@@ -114,8 +115,8 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 		return fmt.Errorf("finish %s: %w", name, err)
 	}
 	if version := out.OldestRedis(); version != "" {
-		a.notef("hashes or streams use newer features, so only Redis %s and later load this file; "+
-			"Valkey 9 needs --format valkey", version)
+		a.notef("some hashes or streams use newer features, so only Redis %s and later can load this file; "+
+			"for Valkey 9, use --format valkey", version)
 	}
 	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.since(begin),
 		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")

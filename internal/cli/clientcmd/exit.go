@@ -87,7 +87,7 @@ type explanation struct {
 
 func (e *explanation) Error() string { return e.Message }
 
-const loginHint = "set --user, and the password in VEGA_PASSWORD or --password-file"
+const loginHint = "set --user, and supply the password in VEGA_PASSWORD or with --password-file"
 
 // requiresTLS reports whether message is a server's rejection of a connection that did not use TLS.
 func requiresTLS(message string) bool { return strings.Contains(message, "this port requires TLS") }
@@ -182,7 +182,7 @@ func plainMessage(err error) string {
 			short += ": " + failed.Cause.Error()
 		}
 		if errors.Is(err, client.ErrVersionMismatch) {
-			short = fmt.Sprintf("the entry now has version %d", failed.Version)
+			short = fmt.Sprintf("the entry is now at version %d", failed.Version)
 			if failed.Version == 0 {
 				short = "the key does not exist"
 			}
@@ -219,53 +219,53 @@ func hint(err error, code int) string {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "use --tls-ca FILE with the CA that signed the server's certificate"
 	case errors.As(err, new(x509.HostnameError)):
-		return "the certificate has another name: use that name in --addr or --tls-server-name"
+		return "the certificate was issued for a different name: use that name in --addr or --tls-server-name"
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return "this port does not use TLS: remove --tls"
 	case requiresTLS(err.Error()):
 		return "use --tls, or --tls-ca FILE with the CA that signed the server's certificate"
 	case strings.Contains(err.Error(), wire.RemovedText):
-		return "use the address of another node: --addr HOST:PORT or VEGA_ADDR"
+		return "connect to another node with --addr HOST:PORT or VEGA_ADDR"
 	case errors.Is(err, client.ErrUnauthenticated):
 		return loginHint
 	case errors.Is(err, client.ErrPermission):
-		const rules = "an administrator sees the rules of each user with vega-client cluster users"
+		const rules = "an administrator can list each user's rules with vega-client cluster users"
 		if strings.Contains(err.Error(), "No permissions to access a key") {
-			return "the user needs a rule ~PATTERN that matches the key, and its database; " + rules
+			return "the user needs a rule ~PATTERN that matches the key, and access to its database; " + rules
 		}
 		return rules
 	case errors.Is(err, client.ErrProtocol), errors.Is(err, resp.ErrMalformed):
-		return "is this VegaDB's client port? A server with TLS needs --tls"
+		return "is this VegaDB's client port? If the server uses TLS, add --tls"
 	case errors.Is(err, client.ErrMemoryLimit):
-		return "delete entries, wait until they expire, or raise the server's --memory-limit"
+		return "delete some keys, wait for keys to expire, or raise the server's --memory-limit"
 	case errors.Is(err, client.ErrNoSpace):
-		return "free space on the server's disk; then writes work again"
+		return "free up space on the server's disk, and writes will resume"
 	case errors.Is(err, client.ErrReadOnly):
-		return "write to its source, or make it the primary with vega-client promote"
+		return "send writes to the standby's source, or make the standby the primary with vega-client promote"
 	case errors.Is(err, client.ErrTooLarge):
-		return "vega-server --help lists the limits: --max-value-bytes and others"
+		return "see vega-server --help for the size limits (--max-value-bytes and others)"
 	case errors.As(err, new(*loader.LineError)):
-		return "load --on-error skip leaves such records out"
+		return "to skip such records, use load --on-error skip"
 	}
 	switch code {
 	case exitUnreachable:
 		if deepest(err) == "the server closed the connection" { // closed before the first reply
-			return "a server with TLS needs --tls or --tls-ca"
+			return "if the server uses TLS, add --tls or --tls-ca"
 		}
 		if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return "the server closed the connection: " +
-				"is this the client port (default 8342), not the port for peers or metrics?"
+			return "the server closed the connection: is this the client port (default 8342) rather than " +
+				"the peer or metrics port?"
 		}
 		if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
-			return "nothing answered: check the address and the firewall, or allow more time with --timeout"
+			return "no response: check the address and the firewall, or allow more time with --timeout"
 		}
 		return "is the server running? Start one with vega-server, " +
 			"or set another address with --addr HOST:PORT or VEGA_ADDR"
 	case exitUnknown:
 		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Op == wire.OpAdmin.Name() {
-			return "repeat the command: running it twice is safe"
+			return "run the command again; it is safe to run twice"
 		}
-		return "read the key to see whether the write took effect before repeating it"
+		return "before you retry, read the key to see whether the write took effect"
 	case exitBusy:
 		return "nothing was executed: try again, or allow more time with --timeout"
 	}

@@ -235,7 +235,7 @@ func (f *fakeAdminServer) node(id string) *wire.NodeStatus {
 			return &f.status.Nodes[i]
 		}
 	}
-	f.t.Errorf("no node %s", id)
+	f.t.Errorf("the fake cluster has no node with ID %s", id)
 	return &wire.NodeStatus{}
 }
 

@@ -80,7 +80,7 @@ func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error)
 	target := undo.At(at.Add(-time.Millisecond))
 	if !past.Allows(target) {
 		oldest := time.UnixMilli(max(past.Oldest, reachOf(past).SinceMs))
-		a.warnf("the change log reaches back only to %s: starting there", preciseTime(oldest))
+		a.warnf("the change log goes back only to %s; starting there", preciseTime(oldest))
 		target = undo.At(oldest)
 	}
 	release, err := a.retain(ctx, past, target, true)

@@ -20,9 +20,9 @@ import (
 // copied from.
 func (c *connection) bindSourceFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&c.caFile, "source-ca", "", "CA certificates of the old server, in `FILE` (PEM)")
+	f.StringVar(&c.caFile, "source-ca", "", "verify the old server with the CA certificates in `FILE` (PEM)")
 	f.StringVar(&c.certFile, "source-cert", "", "client certificate `FILE` for the old server (PEM)")
-	f.StringVar(&c.keyFile, "source-key", "", "key `FILE` of that certificate (PEM)")
+	f.StringVar(&c.keyFile, "source-key", "", "private key `FILE` for that certificate (PEM)")
 }
 
 // source parses the URL of the old server. The password may also be given in REDISCLI_AUTH, where
@@ -55,26 +55,29 @@ func (a *app) followCommand() *cobra.Command {
 	var sample int
 	cmd := &cobra.Command{
 		Use:   "follow URL",
-		Short: "Copy a running Redis, Valkey or VegaDB and all its writes",
-		Long: `Copy all data of a running Redis or Valkey to VegaDB, and then repeat each of its writes, until
-Ctrl-C or the switch-over. The old server sees a replica; nothing changes for its clients. URL is
-redis://user:password@host:port, or rediss:// with TLS; the password can also be in the variable
-REDISCLI_AUTH. Of a cluster, the address of one node is enough.
+		Short: "Continuously replicate a running Redis, Valkey or VegaDB",
+		Long: `Copy all data from a running Redis or Valkey server to VegaDB, and then replicate its writes
+until you press Ctrl-C or switch over. The old server sees an ordinary replica, and its clients
+are not affected. URL has the form redis://user:password@host:port, or rediss:// for TLS. You can
+also put the password in REDISCLI_AUTH. For a cluster, the address of any one node is enough.
 
-If either side restarts, following goes on. A new run continues where the last one has ended,
-if the old server still has the writes since then; otherwise everything is copied again.
+Replication survives a restart of either side. If you run the command again, it resumes where it
+left off, provided that the old server still has the missing writes. Otherwise it copies
+everything again.
 
-The switch-over, with the same URL while another vega-client follows:
+To switch over, leave the first vega-client running and start a second one with the same URL and
+--switch. The second command:
 
-  1. pauses the writes at the old server, or at its primary if it is a replica,
-  2. waits until VegaDB has everything,
-  3. lets the old server refuse writes, so that none can get lost, and ends following.
+  1. pauses writes on the old server (or on its primary, if it is a replica),
+  2. waits until VegaDB has caught up, and
+  3. makes the old server reject writes, so that none can be lost, and stops the replication.
 
-If keys or commands were left out, it names them and changes nothing, unless --force is given.
+If any keys or commands were left out, it lists them and changes nothing, unless you add --force.
 
-With vega://user:password@host:port the source is another VegaDB, and this one becomes its standby:
-it refuses writes, and shows only whole transactions. Both users must be administrators. --switch
-exchanges the roles; if the source is lost, use vega-client promote. --json prints the lag each second.`,
+With a URL of the form vega://user:password@host:port, the source is another VegaDB cluster, and
+this cluster becomes its standby. A standby rejects writes and exposes only complete transactions.
+You must be an administrator of both clusters. --switch swaps their roles; if the source is lost,
+use vega-client promote instead. With --json, the replication lag is printed every second.`,
 		Example: `  vega-client follow redis://old:6379
   vega-client follow redis://old:6379 --verify
   vega-client follow redis://old:6379 --switch
@@ -86,7 +89,7 @@ exchanges the roles; if the source is lost, use vega-client promote. --json prin
 			}
 			if strings.HasPrefix(args[0], "vega://") {
 				if verify || switching.Force {
-					return usagef("--verify and --force are for a Redis or Valkey")
+					return usagef("--verify and --force apply only to a Redis or Valkey source")
 				}
 				from, to, err := a.openBoth(ctx, args[0], &source)
 				if err != nil {
@@ -121,15 +124,16 @@ exchanges the roles; if the source is lost, use vega-client promote. --json prin
 	}
 	source.bindSourceFlags(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&replace, "replace", false, "delete what VegaDB has before the first copy")
+	f.BoolVar(&replace, "replace", false, "delete all data in VegaDB before the initial copy")
 	f.BoolVar(&change, "switch", false,
-		"end following when VegaDB has every write, and let the old server refuse further ones")
+		"switch over: wait until VegaDB has every write, make the old server reject writes, and stop following")
 	f.BoolVar(&switching.Force, "force", false,
-		"switch although data is missing, or the old server cannot be told to refuse writes")
+		"switch over even if data is missing or the old server cannot be made to reject writes")
 	f.DurationVar(&switching.Pause, "pause", 10*time.Second,
-		"longest `TIME` for which --switch stops the writes of the old server's clients")
-	f.BoolVar(&verify, "verify", false, "compare keys on both sides instead of following")
-	f.IntVar(&sample, "sample", 10000, "compare up to `N` keys; 0: all, and find keys that only VegaDB has")
+		"maximum `TIME` for which --switch pauses writes on the old server")
+	f.BoolVar(&verify, "verify", false, "compare the keys on both sides instead of following")
+	f.IntVar(&sample, "sample", 10000, "compare up to `N` keys; 0 compares all keys and also finds keys "+
+		"that exist only in VegaDB")
 	exclusive(cmd, "switch", "verify", "replace")
 	return cmd
 }
@@ -151,7 +155,7 @@ func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.S
 	err = m.Run(ctx, shards)
 	stop()
 	if err == nil {
-		line.notef("the switch-over has ended following")
+		line.notef("stopped following because the switchover is complete")
 	}
 	return err
 }
@@ -190,9 +194,10 @@ func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redi
 	switch {
 	case errors.Is(err, follow.ErrMissing):
 		return refused(err.Error()+", so nothing was changed",
-			"delete such keys, or raise VegaDB's limits and restart follow; --force switches without the data")
+			"delete the affected keys, or raise VegaDB's limits and restart follow; to switch without this "+
+				"data, use --force")
 	case errors.Is(err, follow.ErrNoFence):
-		return refused(err.Error(), "stop the programs that write, and use --force")
+		return refused(err.Error(), "stop the applications that write to the old server, then use --force")
 	case err != nil:
 		return err
 	}
@@ -201,7 +206,7 @@ func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redi
 	if len(r.Missing) > 0 {
 		verdict = "VegaDB has replaced " + old + " WITHOUT the data above"
 	}
-	a.printf(`%s. Its clients could not write for %v.
+	a.printf(`%s. Writes were paused for %v.
 
 Now change the address in your applications:
   %s  →  %s
@@ -223,17 +228,18 @@ func (a *app) printMissing(missing []follow.Omission) {
 // writes, and how the fence can be lifted.
 func (a *app) printFence(f *follow.Fence) {
 	if f.Err != nil {
-		a.printf("%s still accepts writes, which VegaDB does not get (%v): stop the applications that "+
-			"use it.\n", f.Address, f.Err)
+		a.printf("%s still accepts writes, which will not reach VegaDB (%v): stop the applications that use it.\n",
+			f.Address, f.Err)
 		return
 	}
-	a.printf("%s refuses writes from now on, with the error NOREPLICAS. To take them again:\n", f.Address)
+	a.printf("%s now rejects writes with the error NOREPLICAS. To allow writes again, run:\n", f.Address)
 	for _, setting := range f.Undo {
 		a.printf("  redis-cli -u redis://%s config set %s %s\n", f.Address, setting[0], setting[1])
 	}
-	a.print("A restart of that server also lifts the fence, unless you send it CONFIG REWRITE.\n")
+	a.print("Restarting that server also allows writes again, unless you send it CONFIG REWRITE.\n")
 	if f.Replicas {
-		a.print("So does a failover to one of its replicas: stop them, or set min-replicas-to-write there, too.\n")
+		a.print("The same goes for a failover to one of its replicas: stop them, or set " +
+			"min-replicas-to-write there too.\n")
 	}
 }
 
@@ -254,17 +260,17 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 		return err
 	}
 	if r.Busy > 0 {
-		a.printf("%s not compared: the old server writes them all the time\n",
+		a.printf("%s not compared because of constant writes on the old server\n",
 			countOf(r.Busy, "key"))
 	}
 	if len(r.Missing) > 0 {
-		return checkFailed("follow has left data out",
-			"delete such keys, or raise VegaDB's limits and restart follow")
+		return checkFailed("follow has skipped some data",
+			"delete the affected keys, or raise VegaDB's limits and restart follow")
 	}
 	if n := len(r.Differences); n > 0 {
 		return checkFailed(
 			fmt.Sprintf("different: %s of %s", countOf(n, "key"), status.Thousands(r.Keys)),
-			"follow the old server until its writes are here, or load it again",
+			"run follow until VegaDB has caught up with the old server, or load the data again",
 		)
 	}
 	a.printf("%s compared: all are equal\n", countOf(r.Keys, "key"))

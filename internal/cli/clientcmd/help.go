@@ -18,7 +18,7 @@ import (
 func (a *app) helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND | @GROUP]",
-		Short: "Describe a command, or a group of Redis commands",
+		Short: "Show help for a command or a group of Redis commands",
 		Example: `  vega-client help hset
   vega-client help @list
   vega-client help cluster status`,
@@ -38,12 +38,13 @@ func (a *app) helpCommand() *cobra.Command {
 
 func (a *app) shellHelp(root *cobra.Command) error {
 	width := a.Width()
-	return a.printf(`Type a Redis command, such as SET greeting hello. Tab completes it.
-Ctrl-R searches the history, Ctrl-C stops a command, and quit or Ctrl-D leaves.
+	return a.printf(`Type a Redis command, such as SET greeting hello. Press Tab to complete it,
+Ctrl-R to search the history, and Ctrl-C to stop a command. To exit, type quit
+or press Ctrl-D.
 
-help COMMAND describes a command, and help @GROUP lists these Redis commands:
+Use help COMMAND for one command, or help @GROUP for a group of Redis commands:
 %s
-Commands of vega-client itself:
+Built-in commands of vega-client:
 %s`, inColumns(groupNames(), width), inColumns(commandNames(root), width))
 }
 
@@ -55,7 +56,7 @@ func (a *app) groupHelp(group string) error {
 		}
 	}
 	if out.Len() == 0 {
-		return usagef("there is no group @%s; there are: %s", group, strings.Join(groupNames(), " "))
+		return usagef("there is no group @%s; the groups are: %s", group, strings.Join(groupNames(), " "))
 	}
 	return a.print(out.String())
 }
@@ -133,7 +134,7 @@ func (s *session) similarCommands(word string) string {
 		similar = []string{name}
 	}
 	if len(similar) == 0 {
-		return "help lists the commands"
+		return "use help to list the commands"
 	}
 	return "did you mean " + strings.Join(similar[:min(3, len(similar))], " or ") + "?"
 }

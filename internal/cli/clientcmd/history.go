@@ -27,19 +27,22 @@ func (a *app) historyCommand() *cobra.Command {
 	var job historyJob
 	cmd := &cobra.Command{
 		Use:   "history [KEY]",
-		Short: "List the changes of a key, or all flushes and swaps",
-		Long: `With a key, list its changes as the change feed records them, and the flushes and swaps of its
-database. An eviction appears as DEL. Expiry is not listed, but the command that set it is. Each
-change is cut off after 1 KiB, or 64 KiB with --json. With --at, print the whole value that the key
-had at that time, as GET, HGETALL and so on would. The client loads only that key and the keys
-that it was derived from. The listed times work as arguments of --at, and of undo --to and --before.
+		Short: "List the changes to a key, or all flushes and swaps",
+		Long: `With a KEY, list the changes to that key as the change feed records them, along with the flushes
+and swaps of its database. An eviction appears as DEL. Expiration itself is not listed, but the
+command that set the expiry is. Each change is truncated to 1 KiB, or to 64 KiB with --json. You
+can pass the listed times to --at, and to undo --to and --before.
 
-Without a key, print how far back undo reaches, and list each FLUSHALL, FLUSHDB and SWAPDB with
-its time and user. The user is missing if the node that had the request does not answer.
-The state before a flush in a script or transaction is the state before all its writes.
+With --at, print the complete value that the key had at that time, as GET, HGETALL and similar
+commands would. Only that key, and the keys that it was derived from, are loaded.
 
-With --archive, no server is needed, and the gaps of the archive are listed, too. A key then
-needs --at.`,
+Without a KEY, show how far back undo can go, and list every FLUSHALL, FLUSHDB and SWAPDB with its
+time and user. The user is unknown if the node that received the request is not responding. For a
+flush inside a script or transaction, the state before the flush means the state before all the
+writes of that script or transaction.
+
+With --archive, no server is needed, and any gaps in the archive are listed as well. To look up a
+key in an archive, you must use --at.`,
 		Example: `  vega-client history price
   vega-client history price --at 5m
   vega-client history
@@ -66,9 +69,9 @@ needs --at.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&job.at, "at", "", "print the value at "+timeFlagHelp)
-	f.StringVar(&job.since, "since", "", "only the changes since `TIME`")
-	f.IntVar(&job.limit, "limit", 1000, "only the newest `N` changes; 0: all")
-	f.IntSliceVar(&job.databases, "database", nil, "the key is in database `N`, as with -n")
+	f.StringVar(&job.since, "since", "", "list only the changes since `TIME`")
+	f.IntVar(&job.limit, "limit", 1000, "list only the latest `N` changes; 0 lists all")
+	f.IntSliceVar(&job.databases, "database", nil, "look up the key in database `N`, like -n")
 	f.StringVar(&job.archive, "archive", "", archiveFlagHelp)
 	a.addTimelineFlag(cmd)
 	exclusive(cmd, "at", "since")

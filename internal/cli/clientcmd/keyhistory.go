@@ -153,13 +153,13 @@ func (a *app) printOldValue(key undo.Key, at time.Time, v *undo.Value) error {
 	fields["database"] = key.Database
 	fields["time"] = preciseTime(at)
 	fields["type"] = v.Type
-	state := "had the type " + v.Type
+	state := "was of type " + v.Type
 	if v.Reply.Null {
 		state = "did not exist"
 	}
 	if v.ExpireAt != 0 {
 		fields["expires"] = archive.FormatTime(v.ExpireAt)
-		state += ", and was set to expire at " + archive.FormatTime(v.ExpireAt)
+		state += " and was set to expire at " + archive.FormatTime(v.ExpireAt)
 	}
 	a.informf("at %s, the key %s", preciseTime(at), state)
 	if groups := len(v.Groups.Elements); groups > 0 {

@@ -51,7 +51,7 @@ func (r recording) do(lines ...string) string {
 	r.stdin = strings.Join(lines, "\n") + "\n"
 	got := r.run(r.T)
 	if got.code != exitOK {
-		r.Fatalf("%.200q has failed: %+v", lines, got)
+		r.Fatalf("script %.200q failed: %+v", lines, got)
 	}
 	return got.out
 }
@@ -59,7 +59,7 @@ func (r recording) do(lines ...string) string {
 func (r recording) want(line, want string) {
 	r.Helper()
 	if got := r.do(line); !matches(got, want) {
-		r.Errorf("%s prints %q, want %q", line, got, want)
+		r.Errorf("%s printed %q, want %q", line, got, want)
 	}
 }
 
@@ -87,7 +87,7 @@ func (r recording) wantChanges(args, want string) (h printedHistory) {
 		changes = append(changes, strings.Join(c.Args, " "))
 	}
 	if got := strings.Join(changes, "; "); got != want {
-		r.Errorf("history %s lists %q, want %q", args, got, want)
+		r.Errorf("history %s listed %q, want %q", args, got, want)
 	}
 	return h
 }
@@ -141,7 +141,7 @@ func TestHistory_PrintsAnOldValueOfEveryType(t *testing.T) {
 		for _, kind := range types.Table().Types() {
 			c, ok := cases[kind.Name]
 			if !ok {
-				r.Fatalf("add a case for the type %s", kind.Name)
+				r.Fatalf("no test case for type %s; add one", kind.Name)
 			}
 			r.do(c.write)
 			want := r.do(c.read)
@@ -208,14 +208,15 @@ func TestHistory_NamesGapsAndHidesWhatIsTooOld(t *testing.T) {
 		time.Sleep(time.Minute)
 		r.do("set k last")
 		if h := r.wantChanges("k", "SET k first; SET k last"); len(h.Gaps) != 1 {
-			r.Errorf("the gaps are %v, want one", h.Gaps)
+			r.Errorf("gaps = %v, want exactly one", h.Gaps)
 		}
 		r.run(r.T, "history", "k", "--at", lost).want(r.T, exitCondition, "", "~has a gap")
 
 		time.Sleep(4 * time.Minute)
 		r.wantChanges("k", "SET k last")
 		r.want("history k", "~reaches back to 20")
-		r.run(r.T, "history", "k", "--at", first).want(r.T, exitCondition, "", "~older than the setting history")
+		r.run(r.T, "history", "k", "--at", first).want(r.T, exitCondition, "",
+			"~older than the history setting allows")
 	})
 }
 
@@ -256,13 +257,13 @@ func TestHistory_NeedsOnlyThePartitionOfTheKey(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		readable := slices.IndexFunc(keys, func(key string) bool { return r.run(r.T, "get", key).code == exitOK })
 		if readable < 0 {
-			r.Fatal("no partition has kept its quorum")
+			r.Fatal("no key is readable, want at least one partition with a quorum")
 		}
 		key := keys[readable]
 		r.wantChanges(key, "SET "+key+" v")
 		r.want("history "+key+" --at "+at, "v\n")
 		if got := r.run(r.T, "history", ""); !strings.Contains(got.err, "partition 0: no leader") {
-			r.Errorf("the history of a key in slot 0 is %+v, want an error that names its partition", got)
+			r.Errorf("history of a key in slot 0 = %+v, want an error that names its partition", got)
 		}
 	})
 }
@@ -276,7 +277,7 @@ func TestHistory_SkimsLargeRecordsInBoundedMemory(t *testing.T) {
 		r.wantChanges("k", "SET k 1; SET k 2; SET k 3; FLUSHALL")
 		r.want("changes k --limit 2 --since 1m", "1\t0\tSET\tk\t1\n2\t0\tSET\tk\t2\n")
 		if r.do("history large --at "+at) != strings.Repeat("xyz", 1e6)+"\n" {
-			r.Error("the large value differs")
+			r.Error("history --at returned a different value than was written")
 		}
 
 		r.want("history large", "~xyzxy… (2.9 MiB more)")
@@ -291,7 +292,7 @@ func TestChanges_SinceStartsAtTheOldestChange(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		for _, age := range []string{"5m", "1h"} {
 			r.run(r.T, "changes", "--limit", "1", "--since", age).
-				want(r.T, exitOK, "1\t0\tSET\tk\tkept\n", "~reaches back only to")
+				want(r.T, exitOK, "1\t0\tSET\tk\tkept\n", "~goes back only to")
 		}
 	})
 }
@@ -315,7 +316,8 @@ func TestChanges_NodeConvertsLargeRecordsLikeTheClient(t *testing.T) {
 			"set b last")
 		want := r.do("changes --limit 4 --since " + since)
 		if got := r.do("changes --limit 4 --from " + first.Position); got != want || !strings.Contains(got, "RESTORE") {
-			r.Errorf("the node's %d bytes lack a RESTORE, or differ from the client's %d", len(got), len(want))
+			r.Errorf("the node's output (%d bytes) contains no RESTORE or differs from the client's "+
+				"output (%d bytes)", len(got), len(want))
 		}
 	})
 }
@@ -362,7 +364,7 @@ func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
 			r.want("undo --before last --dry-run --json", "~"+want)
 			r.want("undo --before last --dry-run --all-databases", "~database 0: 1 key missing now, 1 key still")
 			r.run(r.T, "undo", "--before", "last", "--key", "job").
-				want(r.T, exitCondition, "", "~not changed database 0")
+				want(r.T, exitCondition, "", "~did not change database 0")
 			r.run(r.T, "undo", "--to", at).want(r.T, exitCondition, "", "~use --before")
 			r.want("undo --exact --before "+at, "~database 1: 1 key missing now")
 			r.want("mget job login\nselect 1\nget page\nselect 2\ndbsize", "\nnew\nOK\nhtml\nOK\n0\n")
@@ -395,7 +397,7 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 			r.do(expand(c.writes))
 			r.do("undo --dry-run --overwrite --key " + key)
 			r.want("undo --key "+key+" "+c.flag, "~Z  "+c.reverted)
-			r.want("undo --overwrite --key "+key, "~already reverted")
+			r.want("undo --overwrite --key "+key, "~already been reverted")
 			r.want(expand(c.read), c.want)
 		}
 
@@ -488,7 +490,7 @@ func TestUndo_OfAKeyChecksTheTimeOfAFormerStandby(t *testing.T) {
 		r.do("del a b " + changelog.StandbyKey)  // simulate a promotion
 		for _, key := range []string{"a", "b"} { // in different partitions
 			if got := r.run(r.T, "undo", "--key", key, "--to", to); !strings.Contains(got.err, "log of a standby") {
-				r.Errorf("undo --key %s: got %+v, want a refusal", key, got)
+				r.Errorf("undo --key %s = %+v, want an error about the standby's log", key, got)
 			}
 		}
 	})
@@ -500,7 +502,7 @@ func TestUndo_OfAKeyTouchesNothingElse(t *testing.T) {
 		to := r.moment()
 		r.do("swapdb 0 3", "flushall", "mset a new b new bb new", "ft.create new schema n numeric")
 		r.want("undo --key a --to "+to, "~still there: 1 key, kept")
-		r.want("undo --key b --exact --dry-run --to "+to, "~made later: 1 key, would be deleted")
+		r.want("undo --key b --exact --dry-run --to "+to, "~created later: 1 key, would be deleted")
 		r.want("mget a b", "new\nnew\n")
 		for _, key := range []string{"a*", "b", `""`} {
 			r.do("undo --exact --to " + to + " --key " + key)
@@ -526,7 +528,7 @@ func TestArchive_KeepsLargeRecordsAndTheirNeighbours(t *testing.T) {
 		at := r.moment()
 		time.Sleep(10 * time.Second)
 		if r.do("history k --archive "+place+" --at "+at) != r.do("lrange k 0 -1") {
-			r.Error("the archived list differs")
+			r.Error("the list read from the archive differs from the live list")
 		}
 	})
 }

@@ -11,12 +11,13 @@ import (
 func (a *app) leadCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "lead HOST:PORT",
-		Short: "Let a Redis or Valkey follow VegaDB",
-		Long: `Listen on HOST:PORT for replicas: a Redis or Valkey that follows VegaDB gets all data, and then
-every change, until Ctrl-C. So the old server stays in step after a move, and you can go back to it.
+		Short: "Replicate VegaDB's data to a Redis or Valkey server",
+		Long: `Listen on HOST:PORT and act as a primary for Redis or Valkey replicas. A replica that connects
+receives all of VegaDB's data, and then every change until you press Ctrl-C. Use this after a
+migration to keep the old server up to date, so that you can switch back to it.
 
-With the variable REDISCLI_AUTH, replicas need this password (masterauth). An address that other
-machines reach needs one.`,
+If REDISCLI_AUTH is set, replicas must authenticate with that password (masterauth). A password
+is required if other machines can reach the address.`,
 		Example: `  REDISCLI_AUTH=secret vega-client lead 10.0.0.5:6390
   redis-cli -h old config set masterauth secret
   redis-cli -h old replicaof 10.0.0.5 6390`,
@@ -25,10 +26,10 @@ machines reach needs one.`,
 			password := a.Getenv("REDISCLI_AUTH")
 			host, _, err := net.SplitHostPort(args[0])
 			if err != nil {
-				return usagef("%v: write HOST:PORT, for example 127.0.0.1:6390", err)
+				return usagef("%v: use HOST:PORT, for example 127.0.0.1:6390", err)
 			}
 			if local := host == "localhost" || net.ParseIP(host).IsLoopback(); password == "" && !local {
-				return usagef("without a password, everybody who reaches %s can read all data: set REDISCLI_AUTH",
+				return usagef("without a password, anyone who can reach %s could read all data: set REDISCLI_AUTH",
 					args[0])
 			}
 			db, err := a.db(ctx)

@@ -31,18 +31,22 @@ func (a *app) loadCommand() *cobra.Command {
 	var l loadFlags
 	cmd := &cobra.Command{
 		Use:   "load FILE...",
-		Short: "Store the records of files",
-		Long: `Store records from files. The formats are JSONL, snapshots of Redis and Valkey (RDB) with all
-their types, and plain lines: each line is a key, and its line number is the value. Compressed
-files (gzip, zstd) are detected. FILE - is standard input. Append-only files are refused: load
-the snapshot of a BGSAVE, or use follow.
+		Short: "Import records from JSONL, RDB or text files",
+		Long: `Load records from one or more files. Use - for standard input. The supported formats are:
 
---key-column and --value-column select other fields of JSONL than key and value.
---value-column . stores the whole line.
+  jsonl   one JSON object per line
+  rdb     a Redis or Valkey snapshot, with all of its data types
+  lines   plain text; each line becomes a key whose value is the line number
 
-Records are stored in batches, several at the same time. If a batch is interrupted, for example
-because the server restarts, it is stored again; this is safe. If a load ends with an error, it says
-with which --skip it can continue.`,
+Files compressed with gzip or zstd are detected automatically. Append-only files are not
+supported: load a snapshot created with BGSAVE instead, or use follow.
+
+By default, JSONL records use the fields key and value. Select other fields with --key-column
+and --value-column, or store the whole line with --value-column . (a dot).
+
+Records are written in concurrent batches. If a batch is interrupted, for example by a server
+restart, it is safely retried. If the load fails partway, the error message includes the --skip
+value with which you can resume it.`,
 		Example: `  vega-client load backup.jsonl.gz
   vega-client load /var/lib/redis/dump.rdb
   vega-client load /usr/share/dict/words --prefix word: --format lines
@@ -50,7 +54,7 @@ with which --skip it can continue.`,
   generate | vega-client load - --format jsonl`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("FILE is missing; - is standard input")
+				return usagef("FILE is missing; use - for standard input")
 			}
 			return nil
 		},
@@ -72,16 +76,18 @@ with which --skip it can continue.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&l.format, "format", "auto",
-		"`FORMAT`: jsonl, rdb or lines; auto: by the file's first bytes and its name")
-	f.StringVar(&l.reader.KeyColumn, "key-column", "", "`FIELD` of JSONL with the key")
-	f.StringVar(&l.reader.ValueColumn, "value-column", "", "`FIELD` of JSONL with the value; . is the whole line")
-	f.BoolVar(&l.reader.EmptyValues, "empty-values", false, "plain lines: store empty values instead of line numbers")
-	f.StringVar(&l.load.Prefix, "prefix", "", "put `PREFIX` before every key")
-	ttlVar(f, &l.load.TTL, "let records without an expiry expire after `TTL`")
-	f.BoolVar(&l.ifAbsent, "if-absent", false, "do not replace existing entries")
-	f.StringVar(&l.onError, "on-error", "stop", "after an invalid line or a refused record: `stop|skip`")
-	f.IntVar(&l.load.Concurrency, "concurrency", 8, "number of batches in progress at the same time")
-	f.Int64Var(&l.load.Skip, "skip", 0, "leave out the first `N` records, which an interrupted load has stored")
+		"`FORMAT`: jsonl, rdb, lines, or auto to detect it from the file's contents and name")
+	f.StringVar(&l.reader.KeyColumn, "key-column", "", "JSONL `FIELD` that holds the key")
+	f.StringVar(&l.reader.ValueColumn, "value-column", "", "JSONL `FIELD` that holds the value, or . "+
+		"for the whole line")
+	f.BoolVar(&l.reader.EmptyValues, "empty-values", false, "with the lines format, store empty values "+
+		"instead of line numbers")
+	f.StringVar(&l.load.Prefix, "prefix", "", "prepend `PREFIX` to every key")
+	ttlVar(f, &l.load.TTL, "set this `TTL` on records that have no expiry")
+	f.BoolVar(&l.ifAbsent, "if-absent", false, "do not overwrite existing entries")
+	f.StringVar(&l.onError, "on-error", "stop", "what to do after an invalid line or a rejected record: `stop|skip`")
+	f.IntVar(&l.load.Concurrency, "concurrency", 8, "number of batches to write concurrently")
+	f.Int64Var(&l.load.Skip, "skip", 0, "skip the first `N` records, to resume an interrupted load")
 	f.IntVar(&l.load.BatchSize, "batch", 1024, "records per batch")
 	f.IntVar(&l.reader.MaxRecordBytes, "max-line-bytes",
 		loader.DefaultMaxRecordBytes, "maximum size of a line or record")
@@ -102,7 +108,7 @@ func (l *loadFlags) complete() error {
 		return usagef("--on-error %s: use stop or skip", l.onError)
 	}
 	if l.load.Concurrency < 1 || l.load.BatchSize < 1 || l.reader.MaxRecordBytes < 1 {
-		return usagef("--concurrency, --batch and --max-line-bytes must be above zero")
+		return usagef("--concurrency, --batch and --max-line-bytes must be at least 1")
 	}
 	return nil
 }
@@ -115,7 +121,8 @@ func checkInput(file *os.File) (size int64, err error) {
 	case err != nil:
 		return 0, err
 	case info.IsDir():
-		return 0, fmt.Errorf("this is a directory. A backup needs vega-client restore, and %w", rdb.ErrAppendOnly)
+		return 0, fmt.Errorf("this is a directory; to restore a backup, use vega-client restore; %w",
+			rdb.ErrAppendOnly)
 	case !info.Mode().IsRegular():
 		return 0, nil
 	case loader.CommandsFollow(file, info.Size()):
@@ -177,16 +184,16 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	stop()
 	sumErr := a.loadSummary(name, in.Format, &p, a.since(begin))
 	if sure := p.Sure(); err != nil && sure > 0 {
-		advice := fmt.Sprintf("to continue there: --skip %d", sure)
+		advice := fmt.Sprintf("to resume, use --skip %d", sure)
 		switch {
 		case errors.Is(err, rdb.ErrAppendOnly):
-			advice = "the loaded keys lack the later writes: delete them"
+			advice = "the loaded keys are missing their later writes: delete them"
 		case errors.Is(err, rdb.ErrDamaged), errors.Is(err, rdb.ErrNoChecksum):
-			advice = "any loaded key or value may be wrong: delete them, and load an intact copy of the file"
+			advice = "any of the loaded keys or values may be wrong: delete them and load an intact copy of the file"
 		case errors.As(err, new(rdb.UnsupportedError)): // --skip cannot get past such a record
-			advice = "VegaDB has only the keys before it"
+			advice = "only the keys before this record were loaded"
 		case errors.Is(err, rdb.ErrCutOff):
-			advice = "VegaDB has only a part of the data: load a complete copy of the file"
+			advice = "only part of the data was loaded: load a complete copy of the file"
 		}
 		return &loader.PartialError{Err: err, Advice: advice}
 	}
@@ -215,7 +222,7 @@ func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took
 	}
 	return a.summary(fields, n, took,
 		fmt.Sprintf("%s: loaded %s (%s)", name, countOf(n, "record"), byteSize(p.Bytes.Load())),
-		mention(bad, "%s bad")+mention(expired, "%s left out: expired")+mention(present, "%s left out: the keys exist"))
+		mention(bad, "%s invalid")+mention(expired, "%s left out: expired")+mention(present, "%s left out: the keys exist"))
 }
 
 // badLines returns a callback that reports skipped lines, and goes quiet after the first few.
@@ -228,7 +235,8 @@ func (a *app) badLines(line *statusLine, name string) func(error) {
 		case n <= most:
 			line.notef("%s", a.errStyle().yellow("skipped ")+plainMessage(err))
 		case n == most+1:
-			line.notef("%s", a.errStyle().yellow(fmt.Sprintf("%s: further invalid lines are counted, but not printed",
+			line.notef("%s", a.errStyle().yellow(fmt.Sprintf("%s: further invalid lines will be counted "+
+				"but not printed",
 				name)))
 		}
 	}

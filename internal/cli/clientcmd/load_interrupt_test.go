@@ -14,6 +14,6 @@ func TestLoad_InterruptedLoadTellsHowToContinue(t *testing.T) {
 	var out strings.Builder
 	a := &app{session: &session{Env: &Env{Err: &out}}}
 	if code := a.report(&loader.PartialError{Err: context.Canceled, Advice: "go on"}); code != exitInterrupted || out.String() != "interrupted; go on\n" {
-		t.Errorf("exit code %d, %q", code, out.String())
+		t.Errorf("report() = %d and printed %q, want exit code 130 and the advice", code, out.String())
 	}
 }

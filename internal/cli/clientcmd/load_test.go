@@ -54,8 +54,8 @@ func TestLoad_JudgesAFileByItsContentAndAccountsForEveryByte(t *testing.T) {
 	}{
 		{"snapshot.csv", snapshotOfN, "1 record", exitOK},
 		{"with a mark.rdb", snapshotOfN + strings.Repeat("0f", 20), "1 record", exitOK},
-		{"dump.rdb.gz", gzipped(t, snapshotOfN+incrN), "the loaded keys lack the later writes", exitError},
-		{"flipped.rdb", snapshotOfN[:22] + "\x01", "any loaded key or value may be wrong", exitError},
+		{"dump.rdb.gz", gzipped(t, snapshotOfN+incrN), "the loaded keys are missing their later writes", exitError},
+		{"flipped.rdb", snapshotOfN[:22] + "\x01", "any of the loaded keys or values may be wrong", exitError},
 		{"twice.rdb", snapshotOfN + snapshotOfN, "at byte 23: unknown data", exitError},
 		{"dump.rdb.xz", "\xfd7zXZ\x00\x00", "binary data", exitError},
 	} {
@@ -139,7 +139,7 @@ func TestReport_TakesOnlyAClosedOutputForSuccess(t *testing.T) {
 	} {
 		a := &app{session: &session{Env: world{}.build(io.Discard, io.Discard, nil)}}
 		if code := a.report(err); code != want {
-			t.Errorf("%v: exit code %d, not %d", err, code, want)
+			t.Errorf("report(%v) = %d, want %d", err, code, want)
 		}
 	}
 }

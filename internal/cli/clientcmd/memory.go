@@ -22,11 +22,13 @@ func (a *app) memoryCommand() *cobra.Command {
 	var top int
 	cmd := &cobra.Command{
 		Use:   "memory",
-		Short: "Show what fills the memory",
-		Long: `Show the biggest keys, the memory by prefix, type and expiry, and what else each node uses
-memory for. The servers scan all keys that you may read, in all databases, and give way to other
-clients. After Ctrl-C or a failure, the result so far is printed and marked as incomplete.
-With a subcommand such as USAGE, memory is the Redis command.`,
+		Short: "Show what is using the memory",
+		Long: `Show the biggest keys, a breakdown of memory by prefix, type and expiry, and each node's other
+uses of memory. The servers scan every key that you have permission to read, in all databases,
+and yield to other clients while doing so. If the scan fails or you press Ctrl-C, the partial
+result is printed and marked as incomplete.
+
+When followed by a subcommand such as USAGE, memory runs the Redis command instead.`,
 		Example: `  vega-client memory
   vega-client memory --prefix cache: --top 30
   vega-client memory --separators :
@@ -39,9 +41,9 @@ With a subcommand such as USAGE, memory is the Redis command.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&prefix, "prefix", "", "only keys that start with `PREFIX`")
-	f.StringVar(&separators, "separators", keystats.DefaultSeparators, "each of these `CHARACTERS` ends a prefix")
-	f.IntVar(&top, "top", 10, "show `N` keys, and up to N prefixes below each prefix")
+	f.StringVar(&prefix, "prefix", "", "scan only keys that start with `PREFIX`")
+	f.StringVar(&separators, "separators", keystats.DefaultSeparators, "`CHARACTERS` that mark the end of a prefix")
+	f.IntVar(&top, "top", 10, "show the `N` biggest keys, and up to N prefixes under each prefix")
 	return cmd
 }
 
@@ -63,7 +65,7 @@ func (a *app) scanMemory(ctx context.Context, request keystats.Request, top int)
 	}
 	report.Nodes, err = memscan.Nodes(ctx, db)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, client.ErrPermission) {
-		a.warnf("the memory of the nodes is unknown: %s", plainMessage(err))
+		a.warnf("cannot get the nodes' memory usage: %s", plainMessage(err))
 	}
 	if err := a.printEither(memoryText(a.layout(), report, a.Now()), report); err != nil {
 		return err

@@ -45,9 +45,9 @@ func (a *app) loadIndexes(ctx context.Context, db *client.Client, meta *metadata
 	case errors.Is(err, client.ErrPermission):
 		a.noteEach("left out: %s, because only an administrator can load it", names)
 	case err != nil:
-		return fmt.Errorf("all records are loaded, but not all search indexes: %w", err)
+		return fmt.Errorf("all records were loaded, but some search indexes were not: %w", err)
 	case l.ifAbsent:
-		a.noteEach("loaded %s, unless it existed", names)
+		a.noteEach("loaded %s, unless it already existed", names)
 	default:
 		a.noteEach("loaded %s", names)
 	}
@@ -82,7 +82,7 @@ func (a *app) loadFunctions(ctx context.Context, libraries [][]byte, replace boo
 			strings.HasSuffix(err.Error(), " already exists"):
 			a.note("left out:", strings.TrimPrefix(err.Error(), "ERR "))
 		default:
-			return fmt.Errorf("all records are loaded, but not all functions: %w", err)
+			return fmt.Errorf("all records were loaded, but some functions were not: %w", err)
 		}
 	}
 	a.notef("loaded %s", countOf(loaded, "function library"))
@@ -99,9 +99,9 @@ func (a *app) dumpMetadata(ctx context.Context, db *client.Client, out *loader.O
 		stored, err = out.AddMetadata(&meta)
 	}
 	if stored {
-		a.noteEach("only VegaDB loads %s from this file; Redis and Valkey leave it out", meta.UnknownToRedis())
+		a.noteEach("only VegaDB loads %s from this file; Redis and Valkey skip it", meta.UnknownToRedis())
 	} else {
-		a.noteEach("left out: %s; a backup or a complete dump in the format rdb keeps it", meta.All())
+		a.noteEach("left out: %s; to keep it, use a backup or a complete dump in rdb format", meta.All())
 	}
 	return err
 }

@@ -62,7 +62,7 @@ func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 		w := world{env: map[string]string{"VEGA_ADDR": first.Addr()}}
 		shows := func(text string) {
 			t.Helper()
-			suite.Eventually(t, "the status has "+text, func() bool {
+			suite.Eventually(t, "the status contains "+text, func() bool {
 				return strings.Contains(w.run(t, "cluster", "status").out, text)
 			})
 		}
@@ -74,7 +74,7 @@ func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 		shows("node old is down")
 		w.run(t, "cluster", "transfer", "0", "old").want(t, exitError, "", "~the node old does not answer")
 		if n := strings.Count(log.String(), `subject="transfer old"`); n != 1 {
-			t.Errorf("the log has %d transfers to the dead node", n)
+			t.Errorf("the log records %d transfers to the dead node, want 1", n)
 		}
 		third = start("db3", "3", "127.0.0.1:7032")
 		shows("voters db3 pc:7012 pc:7022")
@@ -89,7 +89,7 @@ func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 
 		for _, line := range []string{`msg="lost the connection to a peer" peer=old`, `subject="remove ` + dead} {
 			if !strings.Contains(log.String(), line) {
-				t.Errorf("the log lacks %s:\n%s", line, log.String())
+				t.Errorf("the log does not contain %s:\n%s", line, log.String())
 			}
 		}
 	})

@@ -23,10 +23,11 @@ func isNativeWrite(word string) bool {
 func (a *app) nativeWrites() []*cobra.Command {
 	return []*cobra.Command{{
 		Use:   "put KEY VALUE",
-		Short: "Store a value, which get KEY returns",
-		Long: `Store VALUE under KEY, replacing any earlier value and its expiry. The request uses the native
-protocol, and goes directly to the node that leads the key's partition. Flags come before the
-command. For an expiry, a condition or a transaction, use SET.`,
+		Short: "Store a value under a key",
+		Long: `Store VALUE under KEY, replacing any existing value and its expiry. Read it back with get KEY.
+
+The request uses the native protocol and goes directly to the leader of the key's partition.
+Flags must come before the command. For expiry, conditions or transactions, use SET.`,
 		Example: `  vega-client put city Lisbon
   vega-client get city
   vega-client -x put photo < photo.jpg`,
@@ -35,9 +36,10 @@ command. For an expiry, a condition or a transaction, use SET.`,
 	}, {
 		Use:   "delete KEY",
 		Short: "Delete a key",
-		Long: `Delete KEY, and print 1 if it existed or 0 if it did not. The request uses the native protocol,
-and goes directly to the node that leads the key's partition. Flags come before the command.
-For several keys or a transaction, use DEL.`,
+		Long: `Delete KEY, and print 1 if it existed or 0 if it did not.
+
+The request uses the native protocol and goes directly to the leader of the key's partition.
+Flags must come before the command. For several keys or transactions, use DEL.`,
 		Example:               "  vega-client delete city",
 		DisableFlagsInUseLine: true,
 		RunE:                  a.runDelete,

@@ -37,7 +37,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		someData(t, w)
 		for deadline := time.Now().Add(time.Minute); w.run(t, "ttl", "dying").out != "-2\n"; {
 			if time.Now().After(deadline) {
-				t.Fatal("dying lives on")
+				t.Fatal(`timed out waiting for the key "dying" to expire`)
 			}
 		}
 
@@ -91,7 +91,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		w.run(t, "cluster", "settings", "replicas").want(t, exitOK, "2\n", "")
 		w.run(t, "cluster", "settings", "nonsense", "2").want(t, exitError, "", "~there is no setting")
 		w.run(t, "cluster", "pause").want(t, exitOK, "placement is paused\n", "")
-		w.run(t, "cluster", "resume").want(t, exitOK, "placement continues\n", "")
+		w.run(t, "cluster", "resume").want(t, exitOK, "placement has resumed\n", "")
 		w.run(t, "cluster", "users").want(t, exitOK, "~default  nopass  ~* &* +@all", "")
 	})
 }

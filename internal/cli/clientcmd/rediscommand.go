@@ -129,7 +129,7 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 			defer r.close() // the connection cannot be used for other commands now
 			_ = r.conn.SetDeadline(time.Time{})
 			if a.OutTerminal && a.ErrTerminal {
-				a.note(a.errStyle().dim("Reading messages. Ctrl-C stops it."))
+				a.note(a.errStyle().dim("Reading messages. Press Ctrl-C to stop."))
 			}
 		}
 		if err := a.printReply(ctx, spec, &reply); err != nil {
@@ -201,7 +201,7 @@ func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
 		e.Status = "UNKNOWN_OUTCOME"
 		e.Message += "; the command may or may not have taken effect"
 	case wasInTransaction:
-		e.Message += "; the transaction is discarded"
+		e.Message += "; the transaction was discarded"
 	}
 	return e
 }
@@ -229,7 +229,7 @@ func (s *session) replyError(text string, words []string) error {
 	case slices.Contains([]string{"BUSY", "CLUSTERDOWN", "LOADING", "MISCONF", "NOREPLICAS", "OOM", "TRYAGAIN"}, class):
 		e.Exit = exitBusy
 	case class == "CROSSSLOT":
-		e.Hint = "the keys need a common {tag}"
+		e.Hint = "the keys must share a hash tag, such as {tag}"
 	case words == nil:
 	case strings.HasPrefix(text, "ERR unknown command"):
 		e.Hint = s.similarCommands(words[0])

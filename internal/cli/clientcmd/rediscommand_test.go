@@ -27,7 +27,7 @@ func TestRedisCommands_AllOfTheTableReachTheServer(t *testing.T) {
 		spec := types.Table().ByID(uint16(id))
 		words := append(strings.Split(strings.ToUpper(spec.FullName()), "|"), "0")
 		if len(spec.Subs) == 0 && !isRedisCommand(root, words) {
-			t.Errorf("a command of vega-client hides %s", words)
+			t.Errorf("the Redis command %s is shadowed by a built-in command", words)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
 			w.run(t, "get", "a:1").want(t, exitOK, "x\n", "")
 			for _, forbidden := range [][]string{{"get", "b:1"}, {"del", "a:1"}} {
 				if r := w.run(t, forbidden...); !strings.Contains(r.err, "NOPERM") {
-					t.Errorf("%v at %s: %+v", forbidden, address, r)
+					t.Errorf("%v at %s = %+v, want a NOPERM error", forbidden, address, r)
 				}
 			}
 		}
@@ -92,7 +92,7 @@ func TestRestore_IsTheCommandOfRedisWithAKeyAndAValue(t *testing.T) {
 		"restore --concurrency 2 dir": false,
 	} {
 		if got := isRedisCommand(tree, strings.Fields(line)); got != want {
-			t.Errorf("%s goes to the server: %v, want %v", line, got, want)
+			t.Errorf("isRedisCommand(%s) = %v, want %v", line, got, want)
 		}
 	}
 }
@@ -138,13 +138,13 @@ func TestSubscribeAndMonitor_PrintUntilInterrupted(t *testing.T) {
 		for found := false; !found; {
 			line, err := lines.ReadString('\n')
 			if err != nil {
-				t.Fatalf("%s has ended with exit code %d", c.args, <-code)
+				t.Fatalf("%s exited with code %d before printing the message", c.args, <-code)
 			}
 			found = strings.Contains(line, c.then)
 		}
 		interrupt()
 		if got := <-code; got != exitInterrupted {
-			t.Errorf("%s: exit code %d", c.args, got)
+			t.Errorf("%s: exit code after Ctrl-C = %d, want %d", c.args, got, exitInterrupted)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func TestReplies_AreReadableRawOrJSON(t *testing.T) {
 			s := &session{Env: &Env{}, replies: replyFormat{raw: i == 1, between: "\n", after: "\n"}}
 			a := &app{session: s, json: i == 2}
 			if got := string(a.formatReply(nil, &v)); got != want+"\n" {
-				t.Errorf("%q: %q, want %q", c.reply, got, want)
+				t.Errorf("formatReply(%q) = %q, want %q", c.reply, got, want)
 			}
 		}
 	}
@@ -188,6 +188,7 @@ func TestReplies_InterruptStopsALongOneAtATerminal(t *testing.T) {
 	interrupt()
 	rest, _ := io.ReadAll(output)
 	if got := <-code; got != exitInterrupted || len(rest) > printBytes {
-		t.Errorf("exit code %d after %d more bytes", got, len(rest))
+		t.Errorf("after Ctrl-C: exit code %d and %d more bytes, want exit code 130 and at most one more chunk",
+			got, len(rest))
 	}
 }

@@ -30,12 +30,12 @@ func (a *app) bindRedisFlags(flags *pflag.FlagSet) {
 	f := &a.sending
 	r := &a.replies
 	flags.BoolVarP(&f.lastFromInput, "stdin", "x", false, "read the last argument from standard input")
-	flags.IntVarP(&f.repeat, "repeat", "r", 1, "send the command `N` times; -1: until Ctrl-C")
-	flags.Float64VarP(&f.intervalSeconds, "interval", "i", 0, "wait `SECONDS` between the repetitions")
-	flags.BoolVar(&r.raw, "raw", false, "print replies without quotes and numbers, as in a pipe")
-	flags.BoolVar(&r.readable, "no-raw", false, "print replies as on a terminal")
-	flags.StringVarP(&r.between, "delimiter", "d", "\n", "`TEXT` between the elements of a raw reply")
-	flags.StringVarP(&r.after, "terminator", "D", "\n", "`TEXT` after a raw reply")
+	flags.IntVarP(&f.repeat, "repeat", "r", 1, "send the command `N` times; -1 sends it until Ctrl-C")
+	flags.Float64VarP(&f.intervalSeconds, "interval", "i", 0, "wait `SECONDS` between commands when using --repeat")
+	flags.BoolVar(&r.raw, "raw", false, "print replies without quoting or numbering (default in a pipe)")
+	flags.BoolVar(&r.readable, "no-raw", false, "print formatted replies even in a pipe")
+	flags.StringVarP(&r.between, "delimiter", "d", "\n", "print `TEXT` between the elements of a raw reply")
+	flags.StringVarP(&r.after, "terminator", "D", "\n", "print `TEXT` after a raw reply")
 	flags.BoolVarP(&r.resp2, "resp2", "2", false, "use RESP2 (default in a pipe)")
 	flags.BoolVarP(&r.resp3, "resp3", "3", false, "use RESP3 (default on a terminal and with --json)")
 	// These two flags are accepted and ignored. In redis-cli, they enable behavior that vega-client
@@ -48,12 +48,13 @@ func (a *app) bindRedisFlags(flags *pflag.FlagSet) {
 
 // bindAddressFlags defines redis-cli's connection flags.
 func (c *connection) bindAddressFlags(flags *pflag.FlagSet) {
-	flags.StringVarP(&c.host, "host", "h", "", "`HOST` of the server, instead of that in --addr")
-	flags.StringVarP(&c.port, "port", "p", "", "`PORT` of the server, instead of that in --addr")
+	flags.StringVarP(&c.host, "host", "h", "", "server `HOST`; overrides the host in --addr")
+	flags.StringVarP(&c.port, "port", "p", "", "server `PORT`; overrides the port in --addr")
 	flags.StringVarP(&c.url, "url", "u", "", "server, user and database as a `URL`: redis://USER:PASSWORD@HOST:PORT/DB")
 	flags.IntVarP(&c.database, "db", "n", 0, "database `N`, 0 to 15")
-	flags.StringVarP(&c.password, "pass", "a", "", "the `PASSWORD`; other users of the machine can see it")
-	flags.BoolVar(&c.noAuthWarning, "no-auth-warning", false, "do not warn of a password on the command line")
+	flags.StringVarP(&c.password, "pass", "a", "", "`PASSWORD` to log in with; visible to other users "+
+		"of this machine")
+	flags.BoolVar(&c.noAuthWarning, "no-auth-warning", false, "do not warn about a password on the command line")
 }
 
 // redisFlagNames is a pflag normalization function that accepts redis-cli's names for the TLS
@@ -98,7 +99,7 @@ func (c *connection) applyURL(flags *pflag.FlagSet) error {
 func (s *session) applyAddressFlags() error {
 	c := &s.conn
 	if c.database < 0 || c.database >= database.Count {
-		return usagef("-n %d: a database is a number from 0 to %d", c.database, database.Count-1)
+		return usagef("-n %d: the database must be a number from 0 to %d", c.database, database.Count-1)
 	}
 	if c.hasPassword && !c.noAuthWarning {
 		s.note("vega-client: warning: other users can see a password on the command line; VEGA_PASSWORD is safer")
@@ -217,7 +218,8 @@ func forCobra(root *cobra.Command, args []string) ([]string, error) {
 	for _, word := range words[1:] {
 		name, _, _ := strings.Cut(word, "=")
 		if name == "--help" || (strings.HasPrefix(name, "--") && flags.Lookup(name[2:]) != nil) {
-			return nil, usagef("write %s before the command; if it is an argument, write -- before the command", name)
+			return nil, usagef("write %s before the command; to pass it as an argument, write -- "+
+				"before the command", name)
 		}
 	}
 	return slices.Concat(before, []string{"--"}, words), nil

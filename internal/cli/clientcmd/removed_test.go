@@ -26,7 +26,7 @@ func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
 		}
 		refuses := func() {
 			t.Helper()
-			suite.Eventually(t, "the node knows it", func() bool { return strings.Contains(removed.State().Reason, "removed") })
+			suite.Eventually(t, "the node learns of its removal", func() bool { return strings.Contains(removed.State().Reason, "removed") })
 			w.run(t, "--addr", removed.Addr(), "get", "k").want(t, exitBusy, "", "~CLUSTERDOWN this node was removed")
 		}
 		refuses()
@@ -39,7 +39,7 @@ func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		refuses()
-		w.run(t, "--addr", removed.Addr(), "cluster", "pause").want(t, exitBusy, "", "~use the address of another node")
+		w.run(t, "--addr", removed.Addr(), "cluster", "pause").want(t, exitBusy, "", "~connect to another node")
 		w.run(t, "--addr", removed.Addr()+","+member, "set", "k", "v").want(t, exitOK, "OK\n", "")
 		// Built-in commands use the Go client, which must skip the removed node too.
 		w.run(t, "--addr", removed.Addr()+","+member, "scan").want(t, exitOK, "~k", "")

@@ -28,25 +28,27 @@ func (a *app) restoreCommand() *cobra.Command {
 	var r restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore DIR",
-		Short: "Write a backup's entries into a server or a cluster",
-		Long: `Write the entries and function libraries of a backup into a server or a cluster of any size.
-All files are verified first; if one is damaged, nothing is written. Entries keep their
-expiry, and each appears whole. All versions in the cluster rise above those of the backup,
-so fencing tokens stay valid. Expired entries are skipped. If a restore was interrupted,
-repeat it with --overwrite.
+		Short: "Restore a backup into a server or cluster",
+		Long: `Restore the entries and function libraries of a backup into a server or a cluster of any size.
+All files are verified first, and nothing is written if any of them is corrupt. Each entry is
+written atomically and keeps its expiry; entries that have already expired are skipped. The
+cluster's versions are raised above every version in the backup, so fencing tokens stay valid.
+If a restore is interrupted, run it again with --overwrite.
 
-Two flags prevent mistakes. If the backup belongs to another cluster, --into-other-cluster
-is needed. If the cluster already has entries, --overwrite is needed: entries with the same
-key are replaced, and all others stay. The same goes for search indexes with the same name.
+Two safety checks guard against mistakes. If the backup was taken from a different cluster, you
+must pass --into-other-cluster. If the cluster already contains entries, you must pass
+--overwrite, which replaces entries with the same key and leaves all others in place. The same
+applies to search indexes with the same name.
 
-DIR can also be an archive (cluster settings archive). Its newest state is then first
-written to the directory for temporary files (TMPDIR).
+DIR can also be an archive (see cluster settings archive). In that case, its latest state is
+first written to the temporary directory (TMPDIR).
 
-With a key, a time to live and a value, or in capitals, RESTORE is the command of Redis.
+When written in uppercase, or followed by a key, a TTL and a value, RESTORE runs the Redis
+command instead.
 
 ` + s3Help,
-		Example: `  vega-client restore /backups/2030-01-31 --into-other-cluster    into a new cluster
-  vega-client restore /backups/2030-01-31 --overwrite             back to what it was`,
+		Example: `  vega-client restore /backups/2030-01-31 --into-other-cluster    # into a new cluster
+  vega-client restore /backups/2030-01-31 --overwrite             # into the original cluster`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.concurrency < 1 {
 				return usagef("--concurrency must be at least 1")
@@ -55,10 +57,10 @@ With a key, a time to live and a value, or in capitals, RESTORE is the command o
 		},
 	}
 	cmd.Flags().BoolVar(&r.otherCluster, "into-other-cluster", false,
-		"restore although the backup belongs to another cluster")
+		"restore even if the backup was taken from a different cluster")
 	cmd.Flags().BoolVar(&r.overwrite, "overwrite", false,
-		"restore although the cluster has entries; the backup replaces entries with the same key")
-	cmd.Flags().IntVar(&r.concurrency, "concurrency", 8, "number of batches in progress at the same time")
+		"restore even if the cluster is not empty, replacing entries with the same key")
+	cmd.Flags().IntVar(&r.concurrency, "concurrency", 8, "number of batches to write concurrently")
 	a.addTimelineFlag(cmd)
 	return cmd
 }
@@ -95,12 +97,12 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	subject := fmt.Sprintf("restore a backup of cluster %.8s", b.ClusterID)
 	_, err = loader.Announce(ctx, db, subject, b.NextVersionOffset(a.Now()))
 	if errors.Is(err, client.ErrPermission) {
-		a.warnf("only an administrator can raise the versions of keys, so fencing tokens may fall")
+		a.warnf("only an administrator can raise the key versions, so fencing tokens may decrease")
 	} else if err != nil {
-		return fmt.Errorf("raise the versions of keys: %w", err)
+		return fmt.Errorf("raise the key versions: %w", err)
 	}
 	if err := b.RestoreFunctions(ctx, db, r.overwrite); errors.Is(err, backup.ErrLibraryExists) {
-		return refused(err.Error(), "with --overwrite, the backup replaces libraries with the same name")
+		return refused(err.Error(), "use --overwrite to replace libraries with the same name")
 	} else if err != nil {
 		return err
 	}
@@ -133,7 +135,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 			err = bad.Err // line numbers are meaningless for a backup
 		}
 		if n := p.Loaded.Load(); n > 0 {
-			a.informf("%s of %s entries were restored; repeat the command with --overwrite",
+			a.informf("%s of %s entries were restored; run the command again with --overwrite",
 				status.Thousands(n), status.Thousands(b.Entries))
 		}
 		return err
@@ -179,7 +181,7 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 			return err
 		}
 		return refused(fmt.Sprintf("the cluster is not empty: it holds %s", countOf(max(n, 1), "entry")),
-			"with --overwrite, the backup replaces entries with the same key")
+			"use --overwrite to restore anyway and replace entries with the same key")
 	}
 	return nil
 }
@@ -190,7 +192,7 @@ func (a *app) restoreSummary(dir string, libraries int, gone int64, p *loader.Pr
 	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries,
 		"gone": gone, "bytes": p.Bytes.Load()}
 	tail := mention(expired, "%s left out: expired") +
-		mention(gone, "but %s gone meanwhile: evicted at the memory limit, expired or deleted")
+		mention(gone, "but %s gone since then: evicted at the memory limit, expired or deleted")
 	if libraries > 0 {
 		tail = "; " + countOf(libraries, "function library") + tail
 	}

@@ -21,15 +21,15 @@ const (
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:     "vega-client",
-		Short:   "Command line client of VegaDB",
+		Short:   "Command-line client for VegaDB",
 		Version: version.Build(),
-		Long: `vega-client sends commands to a VegaDB node, cluster or router: every Redis command, in any
-case, and the commands below. Flags come before a Redis command, put and delete.
-"help hset" describes a command.
+		Long: `vega-client sends commands to a VegaDB node, cluster or router. It accepts every Redis command,
+in uppercase or lowercase, as well as the commands below. For Redis commands, put and delete,
+flags must come before the command. Use "help COMMAND" for details, as in "help hset".
 
-Without a command it starts an interactive shell. If standard input is not a terminal, it runs
-the lines of standard input as commands.`,
-		Example: `  vega-client                               the shell
+Without a command, vega-client starts an interactive shell. If standard input is not a terminal,
+it runs each line of input as a command.`,
+		Example: `  vega-client                               # start the shell
   vega-client put greeting "hello, world"
   vega-client get greeting
   vega-client delete greeting
@@ -58,7 +58,7 @@ the lines of standard input as commands.`,
 	root.SetFlagErrorFunc(flagError)
 	root.AddGroup(
 		&cobra.Group{ID: groupData, Title: "Keys and values:"},
-		&cobra.Group{ID: groupBulk, Title: "Files and load:"},
+		&cobra.Group{ID: groupBulk, Title: "Import, migration and testing:"},
 		&cobra.Group{ID: groupBackup, Title: "Backups and undo:"},
 		&cobra.Group{ID: groupServer, Title: "Server and cluster:"},
 	)
@@ -76,7 +76,7 @@ the lines of standard input as commands.`,
 	}
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) }
 	a.bindOutput(flags)
-	flags.Bool("help", false, "describe the command") // no -h shorthand, which sets the host
+	flags.Bool("help", false, "show help for the command") // no -h shorthand, which sets the host
 	for group, commands := range map[string][]*cobra.Command{
 		groupData: append(a.nativeWrites(), a.scanCommand(), a.changesCommand(), a.casCommand()),
 		groupBulk: {
@@ -116,7 +116,7 @@ func (s *session) prepare(cmd *cobra.Command) error {
 		}
 	}
 	if s.remote.inMulti && cmd.HasParent() && cmd.Name() != "help" {
-		return usagef("%s is no Redis command, so it cannot be part of a transaction", cmd.Name())
+		return usagef("%s is not a Redis command, so it cannot be part of a transaction", cmd.Name())
 	}
 	if cmd.GroupID == groupBulk && s.conn.database != 0 {
 		return usagef("%s cannot be limited to database %d", cmd.Name(), s.conn.database)
@@ -142,7 +142,7 @@ func plainHelp(root *cobra.Command) {
 // is one.
 func unknownCommand(parent *cobra.Command, name string) error {
 	if own := subcommand(parent.Root(), name); own != nil && own.GroupID == groupBackup {
-		return usagef("%s is no subcommand of %s; did you mean vega-client %[1]s?", name, parent.Name())
+		return usagef("%s is not a subcommand of %s; did you mean vega-client %[1]s?", name, parent.Name())
 	}
 	parent.SuggestionsMinimumDistance = 2
 	if s := parent.SuggestionsFor(name); len(s) > 0 {

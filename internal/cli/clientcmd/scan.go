@@ -25,17 +25,20 @@ func (a *app) scanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scan",
 		Short: "List entries",
-		Long: `List entries in no particular order, as they arrive. In a pipe, each entry is one line: key,
-tab, value. Special bytes are written as \t \n \r \\ and \xHH. Hashes, lists and other types
-are written as their type and JSON. With --json, each entry is an
-object as in a dump. With a cursor as its argument, scan is the Redis command.`,
+		Long: `List entries in no particular order, printing them as they arrive.
+
+In a pipe, each entry is one line with the key and the value, separated by a tab. Special bytes
+are escaped as \t \n \r \\ and \xHH. Hashes, lists and other types are printed as the type name
+followed by JSON. With --json, each entry is an object in the same format as a dump.
+
+When followed by a cursor, scan runs the Redis command instead.`,
 		Example: `  vega-client scan --prefix user: --limit 20
   vega-client scan --keys-only | wc -l
   vega-client scan --prefix user: --values-only
   vega-client --json scan --prefix user: | jq -r .key`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 0 || pageSize < 1 {
-				return usagef("--limit and --page-size must be above zero")
+				return usagef("--limit must not be negative, and --page-size must be at least 1")
 			}
 			compiled, invalid := glob.Compile([]byte(pattern))
 			if invalid != nil {
@@ -65,11 +68,11 @@ object as in a dump. With a cursor as its argument, scan is the Redis command.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&prefix, "prefix", "", "only keys that start with `PREFIX`")
-	f.StringVar(&pattern, "pattern", "*", "only keys that match `PATTERN`, such as user:*:name")
+	f.StringVar(&prefix, "prefix", "", "list only keys that start with `PREFIX`")
+	f.StringVar(&pattern, "pattern", "*", "list only keys that match `PATTERN`, such as user:*:name")
 	f.IntVar(&limit, "limit", 0, "stop after `N` entries")
-	f.BoolVar(&keysOnly, "keys-only", false, "only the keys; values are not fetched")
-	f.BoolVar(&valuesOnly, "values-only", false, "only the values")
+	f.BoolVar(&keysOnly, "keys-only", false, "print only the keys, without fetching the values")
+	f.BoolVar(&valuesOnly, "values-only", false, "print only the values")
 	f.IntVar(&pageSize, "page-size", 1000, "fetch `N` entries at a time")
 	exclusive(cmd, "keys-only", "values-only")
 	return cmd

@@ -123,7 +123,7 @@ func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
 func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
 	for password, want := range map[string]string{
 		"":  "~apply: default (no password)\nwarning: clients can use this data without a password",
-		"p": "~Users are not copied. Those of this cluster apply: default\n",
+		"p": "~Users are not copied. This cluster's own users apply: default\n",
 	} {
 		dir := filepath.Join(t.TempDir(), "backup")
 		w := serve(t, func(c *vegadb.Config) {
@@ -140,7 +140,7 @@ func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
 		if _, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`)); err != nil {
 			t.Fatal(err)
 		}
-		w.run(t, "promote", "--force").want(t, exitOK, "~takes writes now", want)
+		w.run(t, "promote", "--force").want(t, exitOK, "~now accepts writes", want)
 
 		var log strings.Builder
 		vegadbtest.Stop(t, vegadbtest.Start(t, func(c *vegadb.Config) {
@@ -151,7 +151,8 @@ func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
 		}))
 		warned := strings.Contains(log.String(), "without a password")
 		if !strings.Contains(log.String(), "an import brings no users") || warned != (password == "") {
-			t.Errorf("--import logs: %s", &log)
+			t.Errorf("--import logged %s, want a notice about users, and a warning only if "+
+				"there is no password", &log)
 		}
 	}
 }

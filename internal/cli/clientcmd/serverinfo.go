@@ -13,7 +13,7 @@ import (
 func (a *app) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
-		Short:   "Print the version of this program",
+		Short:   "Print the version of vega-client",
 		Example: `  vega-client version`,
 		RunE: func(*cobra.Command, []string) error {
 			platform := runtime.GOOS + "/" + runtime.GOARCH
@@ -26,7 +26,7 @@ func (a *app) versionCommand() *cobra.Command {
 func (a *app) licensesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "licenses",
-		Short:   "Print the licences of this program and of its libraries",
+		Short:   "Print the licenses of vega-client and its libraries",
 		Example: `  vega-client licenses`,
 		RunE: func(*cobra.Command, []string) error {
 			return a.print(licenses.Text())

@@ -35,11 +35,11 @@ func splitWords(line string) (words []string, err error) {
 		return nil, nil
 	}
 	if strings.Contains(line, "\x00") {
-		return nil, usagef(`the line has a zero byte: write it as "\x00"`)
+		return nil, usagef(`the line contains a NUL byte: write it as "\x00"`)
 	}
 	parts, ok := resp.SplitWords([]byte(line))
 	if !ok {
-		return nil, usagef("a closing quote is missing, or a space after it")
+		return nil, usagef("a closing quote is missing or is not followed by a space")
 	}
 	for _, part := range parts {
 		words = append(words, string(part))
@@ -147,7 +147,7 @@ func (a *app) prompt(ctx context.Context) error {
 		case errors.Is(err, errLineAborted):
 			aborted++
 			if aborted == 2 {
-				a.note("quit or Ctrl-D ends the shell")
+				a.note("to exit the shell, type quit or press Ctrl-D")
 			}
 			continue
 		case errors.Is(err, io.EOF):
@@ -185,7 +185,7 @@ func (a *app) line(ctx context.Context, typed *lineHistory, line string) bool {
 	// As in other shells, a line that starts with a space is not saved in the history.
 	if !strings.HasPrefix(line, " ") && !mayHavePassword(line) {
 		if saveErr := typed.add(strings.TrimRight(line, " ")); saveErr != nil && err == nil {
-			a.notef("the history cannot be stored: %v", saveErr)
+			a.notef("cannot save the history: %v", saveErr)
 		}
 	}
 	if err != nil {

@@ -42,24 +42,24 @@ func TestShell_RunsLinesUntilQuit(t *testing.T) {
 	}}
 	r := w.run(t)
 	r.want(t, exitOK, "~OK\n\"a b\"\n", "~did you mean get?")
-	r.want(t, exitOK, "~INCR key\n    ", "~quit or Ctrl-D ends the shell")
+	r.want(t, exitOK, "~INCR key\n    ", "~to exit the shell, type quit or press Ctrl-D")
 	r.want(t, exitOK, "~@hash", "~usage: HSET key field value [field value ...]")
 	for _, help := range []string{"SADD key member", "--keys-only", "SCAN cursor"} {
 		r.want(t, exitOK, "~"+help, "~")
 	}
 	if len(w.editor.lines) != 1 {
-		t.Errorf("the shell did not end at exit: %q", w.editor.lines)
+		t.Errorf("unread lines = %q, want only the line after exit", w.editor.lines)
 	}
 	if !strings.HasSuffix(w.editor.prompts[0], "> ") || !strings.Contains(w.editor.prompts[0], w.env["VEGA_ADDR"]) {
-		t.Errorf("prompt %q", w.editor.prompts[0])
+		t.Errorf(`prompt = %q, want the server's address followed by "> "`, w.editor.prompts[0])
 	}
 	name := filepath.Join(state, "vegadb", "client_history")
 	text, err := os.ReadFile(name)
 	if err != nil || strings.Contains(string(text), "secret") || !strings.Contains(string(text), `set k "a b"`) {
-		t.Errorf("history: %v %q", err, text)
+		t.Errorf("reading the history returned %v and %q, want the typed lines except those with secrets", err, text)
 	}
 	if info, err := os.Stat(name); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("history: %v, mode %v: lines hold values", err, info.Mode())
+		t.Errorf("Stat(history file): error %v, mode %v; want mode 0600", err, info.Mode())
 	}
 }
 
@@ -93,10 +93,10 @@ func TestShell_KeepsItsStateOverALostConnection(t *testing.T) {
 		lines:  []string{"select 3", "multi", "select 4", "set k four", "exec", "get k", "MULTI", "del k", "exists k"},
 		before: map[string]func(){"get k": disconnect, "del k": disconnect},
 	}
-	w.run(t).want(t, exitOK, "~1) OK\n2) OK\n\"four\"\nOK\n(integer) 1\n", "~the transaction is discarded")
+	w.run(t).want(t, exitOK, "~1) OK\n2) OK\n\"four\"\nOK\n(integer) 1\n", "~the transaction was discarded")
 	prompts := strings.ReplaceAll(strings.Join(w.editor.prompts, ""), w.env["VEGA_ADDR"], "")
 	if want := "> [3]> [3](TX)> [3](TX)> [3](TX)> [4]> [4]> [4](TX)> [4]> [4]> "; prompts != want {
-		t.Errorf("prompts %q, want %q", prompts, want)
+		t.Errorf("prompts = %q, want %q", prompts, want)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestHints_ShowTheArgumentsThatAreLeft(t *testing.T) {
 		"nonsense ":                 "",
 	} {
 		if got := s.hint(line); got != want {
-			t.Errorf("%q: %q, want %q", line, got, want)
+			t.Errorf("hint(%q) = %q, want %q", line, got, want)
 		}
 	}
 }
@@ -195,11 +195,11 @@ func TestCompletion_OffersCommandsFlagsAndFiles(t *testing.T) {
 	} {
 		head, got := s.complete(before)
 		if !strings.HasPrefix(before, head) || !reflect.DeepEqual(got, want) {
-			t.Errorf("%q: %q + %q, want %q", before, head, got, want)
+			t.Errorf("complete(%q) = %q, %q, want candidates %q", before, head, got, want)
 		}
 	}
 	if _, all := s.complete(""); len(all) < 18 {
-		t.Errorf("an empty line offers %q", all)
+		t.Errorf("candidates for an empty line = %q, want at least 18", all)
 	}
 }
 

@@ -16,15 +16,15 @@ import (
 func (a *app) slowCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "slow",
-		Short: "List the slow requests of all nodes",
-		Long: `List the last requests of all nodes that took longer than slowlog-log-slower-than (100 ms),
-the newest first. Scripts appear as their SHA-1 digests. Values never appear.
+		Short: "List recent slow requests on all nodes",
+		Long: `List the recent requests on all nodes that took longer than slowlog-log-slower-than (100 ms by
+default), newest first. Scripts are shown as their SHA-1 digests, and values are never shown.
 
-  running   the time spent executing the request, in all attempts
-  waiting   the rest: for the disk, for other nodes, or behind other requests
-  attempts  above 1 if it had to run again, mostly because another client changed its keys
+  running   time spent executing the request, summed over all attempts
+  waiting   time spent waiting for the disk, for other nodes, or behind other requests
+  attempts  more than 1 if the request was retried, usually because another client changed its keys
 
-The user must be an administrator.`,
+You must be an administrator.`,
 		Example: `  vega-client slow
   vega-client --json slow | jq '.requests[] | select(.attempts > 1)'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -52,7 +52,7 @@ func slowText(l layout, all *wire.SlowRequests) string {
 		text = l.table(columns, rows)
 	}
 	for _, node := range slices.Sorted(maps.Keys(all.Missing)) {
-		text += fmt.Sprintf("%s node %s is missing: %s\n", l.yellow("!"), node, all.Missing[node])
+		text += fmt.Sprintf("%s no data from node %s: %s\n", l.yellow("!"), node, all.Missing[node])
 	}
 	return text
 }

@@ -24,7 +24,7 @@ func (a *app) openBoth(ctx context.Context, url string, flags *connection) (sour
 		return nil, nil, usageError{err}
 	}
 	if o.Database != 0 || a.conn.database != 0 {
-		return nil, nil, usagef("a standby has all databases: name none")
+		return nil, nil, usagef("a standby replicates all databases, so do not specify one")
 	}
 	o.Password = cmp.Or(o.Password, a.Getenv("REDISCLI_AUTH"))
 	config, err := flags.tls()
@@ -36,7 +36,7 @@ func (a *app) openBoth(ctx context.Context, url string, flags *connection) (sour
 		return nil, nil, err
 	}
 	if source, err = client.Open(ctx, o); err != nil {
-		return nil, nil, fmt.Errorf("the source: %w", err)
+		return nil, nil, fmt.Errorf("connect to the source: %w", err)
 	}
 	return source, target, nil
 }
@@ -69,11 +69,12 @@ func (a *app) followCluster(ctx context.Context, source, target *client.Client, 
 	line.wipe()
 	switch {
 	case errors.Is(err, standby.ErrNotEmpty):
-		return refused(err.Error(), "--replace deletes it")
+		return refused(err.Error(), "use --replace to delete the existing data")
 	case errors.Is(err, standby.ErrWasPromoted):
-		return refused(err.Error(), "stop this follower; --replace deletes the data, and makes it a standby again")
+		return refused(err.Error(), "stop this follower, or use --replace to delete the data and make the "+
+			"cluster a standby again")
 	case errors.Is(err, standby.ErrNeedsCopy):
-		return refused(err.Error(), "it keeps its data; --replace deletes that and makes a new copy")
+		return refused(err.Error(), "the standby keeps its data; use --replace to delete it and start a new copy")
 	case err == nil:
 		line.notef("the standby was promoted")
 	}
@@ -109,8 +110,8 @@ func (a *app) switchClusters(ctx context.Context, source, target *client.Client,
 	if a.json {
 		return a.printJSON(map[string]float64{"paused_seconds": paused.Seconds()})
 	}
-	return a.printf(`The standby has every write of its source, and takes writes now. Neither took any for %v.
-Now change the address in your applications: the source answers their writes with READONLY.
+	return a.printf(`The standby has every write of its source and now accepts writes. Writes were paused for %v.
+Now change the address in your applications. The old source rejects their writes with READONLY.
 `, paused.Round(time.Millisecond))
 }
 
@@ -118,14 +119,17 @@ func (a *app) promoteCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "promote",
-		Short: "Let a standby take writes",
-		Long: `Let a standby take writes after the loss of its source, and say up to which moment it has the
-data. Its vega-client follow ends. The source is not asked: make sure that no application writes
-there any more. While the source works, follow --switch loses nothing.`,
+		Short: "Promote a standby so that it accepts writes",
+		Long: `Promote a standby after its source has been lost. The standby starts accepting writes, the
+vega-client follow process that feeds it exits, and the command reports the time up to which
+the data is complete.
+
+The source is not contacted, so make sure that no application still writes to it. If the source
+is still working, use follow --switch instead, so that no writes are lost.`,
 		Example: "  vega-client --addr standby:8342 promote",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.promote(cmd.Context(), force) },
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "promote although the first copy is not complete")
+	cmd.Flags().BoolVar(&force, "force", false, "promote even if the initial copy is incomplete")
 	return cmd
 }
 
@@ -137,22 +141,24 @@ func (a *app) promote(ctx context.Context, force bool) error {
 	p, err := standby.Promote(ctx, db, force)
 	switch {
 	case errors.Is(err, standby.ErrIncomplete):
-		return refused(err.Error(), "--force promotes the keys that have arrived")
+		return refused(err.Error(), "use --force to promote it with only the keys copied so far")
 	case err != nil:
 		return err
 	}
 	defer a.tellUsers(ctx)
-	text := "The cluster takes writes now.\n"
+	text := "The cluster now accepts writes.\n"
 	if !p.Complete.IsZero() {
-		text += fmt.Sprintf("It has every write that its source acknowledged before %s, and maybe some later ones.\n",
+		text += fmt.Sprintf("It has every write that its source acknowledged before %s, and possibly "+
+			"some later ones.\n",
 			preciseTime(p.Complete))
 	}
 	if p.Position != "" {
-		text += fmt.Sprintf("If the source returns, this lists the rest there: vega-client changes --from %s\n", p.Position)
+		text += fmt.Sprintf("If the source comes back, list the remaining writes by running this against "+
+			"it: vega-client changes --from %s\n", p.Position)
 	}
 	text += fmt.Sprintf("The %s\n", status.StandbyUsers(p.DifferingUsers))
 	for _, node := range p.Silent {
-		text += fmt.Sprintf("A node has not answered: %s\n", node)
+		text += fmt.Sprintf("A node did not respond: %s\n", node)
 	}
 	return a.printEither(text, struct {
 		Complete string   `json:"complete,omitempty"`

@@ -18,11 +18,14 @@ func (a *app) surveyCommand() *cobra.Command {
 	var maxValue string
 	cmd := &cobra.Command{
 		Use:   "survey URL",
-		Short: "Tell what moving from a Redis or Valkey will be like",
-		Long: `Look at a running Redis or Valkey, and tell what VegaDB lacks, what differs, how much memory it
-needs for the same data, and how long the first copy takes. Nothing is changed, and no VegaDB is
-needed. Of a cluster, the address of one node is enough: each primary gets a report. The exit
-code is 4 if a report says "missing".`,
+		Short: "Assess a Redis or Valkey server before migrating from it",
+		Long: `Inspect a running Redis or Valkey server and report what to expect from a migration: which
+features VegaDB does not support, which behave differently, how much memory the data will need,
+and how long the initial copy will take. The command changes nothing and does not need a VegaDB
+server.
+
+For a cluster, the address of any one node is enough, and a report is printed for each primary.
+The exit code is 4 if any report lists something as "missing".`,
 		Example: `  vega-client survey redis://old:6379`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			size, err := config.ParseSize(maxValue)
@@ -42,9 +45,9 @@ code is 4 if a report says "missing".`,
 		},
 	}
 	source.bindSourceFlags(cmd)
-	cmd.Flags().IntVar(&o.Sample, "sample", 10000, "look at `N` random keys")
+	cmd.Flags().IntVar(&o.Sample, "sample", 10000, "sample `N` random keys")
 	cmd.Flags().StringVar(&maxValue, "max-value-bytes", "64MiB",
-		"check all keys against this `SIZE`, the setting of VegaDB; 0: check none, which is faster")
+		"check all keys against this `SIZE`, VegaDB's limit on values; 0 skips the check, which is faster")
 	return cmd
 }
 
@@ -77,8 +80,8 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 	}
 	if len(shards) > 1 && !a.json && all.Keys >= 0 {
 		a.printf(
-			"The whole cluster has %s. VegaDB needs about %s for them, "+
-				"on each node that has all of them, and the first copy takes %s.\n",
+			"The whole cluster holds %s. VegaDB needs about %s on each node that stores all of them, and "+
+				"the initial copy will take %s.\n",
 			countOf(all.Keys, "key"), byteSize(all.Needed), roughly(all.Copying))
 	}
 	if len(all.Missing) > 0 {
@@ -90,17 +93,17 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 func (a *app) printSurvey(r *survey.Report) {
 	s := a.outStyle()
 	if r.Keys < 0 {
-		a.print(r.Program + ", which does not count its keys\n")
+		a.print(r.Program + " (does not report its number of keys)\n")
 	} else {
 		a.printf("%s with %s, %s of data\n", r.Program, countOf(r.Keys, "key"), byteSize(r.Memory))
 	}
 	if r.Sampled > 0 {
 		a.printf(
-			"VegaDB needs about %s for the same data on each node that has all of it. "+
-				"The first copy takes %s.\n(from %s)\n\n",
+			"VegaDB needs about %s for the same data on each node that stores all of it. The initial copy "+
+				"will take %s.\n(estimated from %s)\n\n",
 			byteSize(r.Needed), roughly(r.Copying), countOf(r.Sampled, "random key"))
 		for _, t := range r.Types {
-			a.printf("  %5.1f %%  %s (%s), the largest has %s as a DUMP: %.60q\n",
+			a.printf("  %5.1f %%  %s (%s), the largest is %s as a DUMP: %.60q\n",
 				100*float64(t.Keys)/float64(r.Sampled), t.Name, t.Encoding, byteSize(t.Largest), t.LargestKey)
 		}
 	}

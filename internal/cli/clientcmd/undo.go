@@ -41,36 +41,43 @@ func (a *app) undoCommand() *cobra.Command {
 	var job undoJob
 	cmd := &cobra.Command{
 		Use:   "undo (--before EVENT | --to TIME | --key KEY)",
-		Short: "Bring back the keys of an earlier moment",
-		Long: `Make the state of an earlier moment from the change log on the nodes' disks. No transaction
-is torn, and the state before a flush or a swap is exact. vega-client history lists the events.
+		Short: "Restore keys to their state at an earlier time",
+		Long: `Restore keys to their state at an earlier time, using the change log on the nodes' disks. The
+restored state never includes part of a transaction, and the state before a flush or a swap is
+exact. Flushes and swaps are called events; to list them, run vega-client history.
 
-Undoing an event changes only the databases that it has flushed or swapped, unless you give
---database or --all-databases. For a time that history has listed, --before is the state before
-that change, and --to is the state after it.
+Undoing an event affects only the databases that it flushed or swapped, unless you pass
+--database or --all-databases. Given a time listed by history, --before selects the state just
+before that change, and --to selects the state just after it.
 
---key without a moment reverts the last change of the key. It needs --overwrite if the key
-exists, and then deletes a key that this change has created. Changes that were committed together
-are listed and reverted together: those of a transaction or script, and in a cluster also
-pipelined or concurrent writes. Repeating this command does not revert its own write.
+With --key and no time, the last change to that key is reverted. If the key exists, this requires
+--overwrite, and the key is deleted if that change created it. Changes that were committed
+together are listed and reverted together. This applies to a transaction or script and, in a
+cluster, also to pipelined or concurrent writes. Running the command again does not revert the
+undo itself.
 
-The keys go into the running server or cluster, not at one moment. Without --overwrite or
---exact, only missing keys are written. As with any write, a full cache evicts others for
-them. With --into, the data stays as it is, and the state of all databases becomes a backup for
-vega-client restore or vega-server --import. With --archive and --into, no server is needed.
+The keys are written to the running server or cluster gradually, not atomically. Only missing
+keys are written, unless you pass --overwrite or --exact. As with any write, a full cache evicts
+others to make space for them.
 
-Functions, users and settings have no change log. The cluster keeps them, and a backup gets
-the newest functions.
+With --into, the live data is not changed. Instead, the state of all databases is written as a
+backup for vega-client restore or vega-server --import. With both --archive and --into, no server
+is needed.
 
-After an interrupted run, or one with --key, --prefix or --database, the nodes keep the change
-log for another run: for an hour, or until a run without these options has succeeded.
+Functions, users and settings are not recorded in the change log. The cluster keeps its current
+ones, and a backup contains the latest functions.
 
-The client needs memory for the selected keys of one partition, and for the keys that they were
-derived from. If its container has too little free memory, it stops before it changes anything.
-Without --into or --key, it also writes the keys to the directory for temporary files (TMPDIR).`,
-		Example: `  vega-client undo --before last --dry-run        what would come back?
-  vega-client undo --before 4711                  undo the flush with this id
-  vega-client undo --key price --overwrite        revert the last change of a key
+If a run is interrupted, or is limited by --key, --prefix or --database, the nodes retain the
+change log so that you can run undo again. They keep it for an hour, or until a run without
+these options succeeds.
+
+The client needs enough memory for the selected keys of one partition, plus the keys that they
+were derived from. If its container has too little free memory, it stops before changing
+anything. Unless you pass --into or --key, it also writes the keys to the temporary directory
+(TMPDIR).`,
+		Example: `  vega-client undo --before last --dry-run        # preview undoing the last flush or swap
+  vega-client undo --before 4711                  # undo the flush with this ID
+  vega-client undo --key price --overwrite        # revert the last change to a key
   vega-client undo --key price --before 2030-01-31T04:00:02.117Z
   vega-client undo --to 5m --prefix cart: --overwrite
   vega-client undo --to 2030-01-31T04:00:00Z --into /backups/at-four
@@ -94,16 +101,22 @@ Without --into or --key, it also writes the keys to the directory for temporary 
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&job.to, "to", "", "the state at "+timeFlagHelp)
-	f.StringVar(&job.before, "before", "", "the state just before `EVENT`: its id, last, or a time from history")
-	f.StringArrayVar(&job.keys, "key", nil, "only this `KEY`, in database 0 or that of --database")
-	f.StringArrayVar(&job.only.Prefixes, "prefix", nil, "only keys that begin with `TEXT`; may be repeated")
-	f.IntSliceVar(&job.only.Databases, "database", nil, "only the keys of database `N`; may be repeated")
-	f.BoolVar(&job.allDatabases, "all-databases", false, "also the databases that the event has not flushed or swapped")
-	f.BoolVar(&job.overwrite, "overwrite", false, "also give existing keys their old values")
-	f.BoolVar(&job.exact, "exact", false, "as --overwrite, and delete the selected keys that did not exist then")
-	f.BoolVar(&job.dryRun, "dry-run", false, "only count the keys")
-	f.StringVar(&job.into, "into", "", "write a backup to `DIR` or s3://BUCKET/PREFIX instead")
+	f.StringVar(&job.to, "to", "", "restore the state at "+timeFlagHelp)
+	f.StringVar(&job.before, "before", "", "restore the state just before `EVENT`: an event ID, last, or a "+
+		"time listed by history")
+	f.StringArrayVar(&job.keys, "key", nil, "restore only this `KEY`, in database 0 unless --database is set")
+	f.StringArrayVar(&job.only.Prefixes, "prefix", nil, "restore only keys that start with `TEXT`; can be "+
+		"given several times")
+	f.IntSliceVar(&job.only.Databases, "database", nil, "restore only keys in database `N`; can be "+
+		"given several times")
+	f.BoolVar(&job.allDatabases, "all-databases", false, "also restore the databases that the event did "+
+		"not flush or swap")
+	f.BoolVar(&job.overwrite, "overwrite", false, "also reset existing keys to their old values")
+	f.BoolVar(&job.exact, "exact", false, "like --overwrite, but also delete selected keys that did not "+
+		"exist at that time")
+	f.BoolVar(&job.dryRun, "dry-run", false, "count the keys without changing anything")
+	f.StringVar(&job.into, "into", "", "write a backup to `DIR` or s3://BUCKET/PREFIX instead of "+
+		"changing the cluster")
 	f.StringVar(&job.archive, "archive", "", archiveFlagHelp)
 	a.addTimelineFlag(cmd)
 	exclusive(cmd, "all-databases", "database")
@@ -115,24 +128,25 @@ Without --into or --key, it also writes the keys to the directory for temporary 
 func (j *undoJob) check(selected int) error {
 	switch {
 	case j.to != "" && j.before != "":
-		return usagef("give either --to or --before")
+		return usagef("specify either --to or --before, not both")
 	case j.revertsLast() && j.only.Key == nil:
-		return usagef("give either --to or --before, or a --key; vega-client history lists the events")
+		return usagef("specify --to, --before or a --key; to list the events, run vega-client history")
 	case j.revertsLast() && j.archive != "":
-		return usagef("with --archive, give either --to or --before")
+		return usagef("--archive requires either --to or --before")
 	case j.into != "" && (j.overwrite || j.exact || j.dryRun):
-		return usagef("--into does not change the cluster: leave out --overwrite, --exact and --dry-run")
+		return usagef("--into does not change the cluster, so it cannot be used with --overwrite, " +
+			"--exact or --dry-run")
 	case selected != 0 && j.only.Key == nil:
 		return usagef("use --database instead of -n")
 	case slices.Contains(j.only.Prefixes, ""): // probably an unset shell variable
-		return usagef("a prefix is empty")
+		return usagef("--prefix is empty")
 	}
 	return checkDatabases(j.only.Databases)
 }
 
 func checkDatabases(numbers []int) error {
 	if slices.ContainsFunc(numbers, func(n int) bool { return n < 0 || n >= database.Count }) {
-		return usagef("a database is a number from 0 to %d", database.Count-1)
+		return usagef("the database must be a number from 0 to %d", database.Count-1)
 	}
 	return nil
 }
@@ -144,7 +158,7 @@ func (j *undoJob) selectKey(selected int) error {
 		return nil
 	}
 	if len(j.keys) > 1 || len(j.only.Prefixes) > 0 {
-		return usagef("--key selects exactly one key: give it once, and without --prefix")
+		return usagef("--key selects exactly one key: specify it once, and without --prefix")
 	}
 	key, err := keyInDatabase(j.keys[0], j.only.Databases, selected)
 	j.only.Key = &key
@@ -159,9 +173,9 @@ func keyInDatabase(name string, databases []int, selected int) (undo.Key, error)
 	}
 	switch {
 	case len(databases) > 1:
-		return undo.Key{}, usagef("a key is in one database: give --database once")
+		return undo.Key{}, usagef("a key belongs to one database: specify --database only once")
 	case name == database.IndexKeyName:
-		return undo.Key{}, usagef("this key is reserved for the definitions of search indexes")
+		return undo.Key{}, usagef("this key is reserved for search index definitions")
 	}
 	return undo.Key{Database: databases[0], Name: name}, checkDatabases(databases)
 }
@@ -177,7 +191,7 @@ func pastTime(flag, text string, now time.Time) (time.Time, error) {
 		err = nil
 	}
 	if err != nil || at.After(now) {
-		return at, usagef("%s %s: want a past time, such as 2030-01-31T04:00:00Z or 5m", flag, text)
+		return at, usagef("%s %s: expected a time in the past, such as 2030-01-31T04:00:00Z or 5m", flag, text)
 	}
 	return at, nil
 }
@@ -214,7 +228,7 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 	isComplete := job.only.All()
 	target, err := a.undoTarget(ctx, job, past)
 	if errors.Is(err, errAlreadyReverted) {
-		text := "undo has already reverted this change, so nothing was changed:\n" + job.revertedLines()
+		text := "this change has already been reverted, so nothing was changed:\n" + job.revertedLines()
 		fields := map[string]any{"reverted": changesJSON(job.reverted), "already_reverted": true}
 		return a.printEither(text, fields)
 	}
@@ -240,7 +254,7 @@ func (a *app) retain(
 	ctx context.Context, past *undo.Past, target undo.Target, readOnly bool,
 ) (release func(), err error) {
 	if !past.Allows(target) {
-		return nil, refused("that moment is older than the setting history", status.ChangeLogReach(reachOf(past), a.Now()))
+		return nil, refused("that point in time is older than the history setting allows", status.ChangeLogReach(reachOf(past), a.Now()))
 	}
 	return past.Retain(ctx, target, readOnly)
 }
@@ -265,7 +279,8 @@ func (a *app) undoTo(
 			return err
 		}
 		if topology.ClusterID != archived.ClusterID {
-			return refused("the archive is from another cluster", "use --into, and then vega-client restore")
+			return refused("the archive is from another cluster", "write a backup with --into, then load "+
+				"it with vega-client restore")
 		}
 	}
 	return a.undoInPlace(ctx, db, past, plan, job)
@@ -283,7 +298,7 @@ func (a *app) writePlan(
 		return nil, explainMemory(err)
 	}
 	for _, err := range plan.Unreadable {
-		a.warnf("another base snapshot was used: %v", err)
+		a.warnf("fell back to another base snapshot: %v", err)
 	}
 	return backup.Open(dir)
 }
@@ -307,7 +322,8 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 	if err != nil {
 		return err
 	}
-	words := job.eventLine() + fmt.Sprintf("%s is in %s: %s", plan.Describe(), job.into, countOf(b.Entries, "entry"))
+	words := job.eventLine() + fmt.Sprintf("%s was written to %s: %s",
+		plan.Describe(), job.into, countOf(b.Entries, "entry"))
 	words += "\n" + functionsNote(b)
 	fields := map[string]any{"dir": job.into, "moment": momentOf(plan, b), "entries": b.Entries, "bytes": b.Bytes}
 	if job.event != nil {
@@ -319,9 +335,9 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 // functionsNote explains which function libraries are included in a backup of an earlier state.
 func functionsNote(b *backup.Backup) string {
 	if b.Functions == nil {
-		return "it has no function libraries: they have no change log, and there are none now"
+		return "it contains no function libraries, because they are not in the change log and none exist now"
 	}
-	return "it has the newest function libraries, because they have no change log"
+	return "it contains the latest function libraries, because they are not in the change log"
 }
 
 // undoInPlace rebuilds the earlier state in a temporary backup, and then writes its keys to the
@@ -349,11 +365,12 @@ func (a *app) undoInPlace(
 	// Record the revert even after an error, because a failed write may still have taken effect.
 	if job.reverted != nil && job.writes(result.Total()) {
 		if err := past.NoteReverted(context.WithoutCancel(ctx), *job.only.Key, job.reverted); err != nil {
-			a.warnf("another undo of this key may revert this one: %v", err)
+			a.warnf("running undo on this key again may revert this undo: %v", err)
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(p.Loaded.Load(), "key"), err)
+		return fmt.Errorf("failed after %s: %w; it is safe to run the command again",
+			countOf(p.Loaded.Load(), "key"), err)
 	}
 	return a.printEither(job.heading(plan)+job.summary(result), job.resultJSON(momentOf(plan, b), result))
 }

@@ -33,21 +33,21 @@ func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 	w.run(t, "history").want(t, exitOK, "~FLUSHALL  default", "")
 
 	undo("--dry-run", "--exact").want(t, exitOK, "~missing now: 3 keys, would be written\n"+
-		"  still there: 1 key, would be replaced\n  made later: 1 key, would be deleted\n", "")
+		"  still there: 1 key, would be replaced\n  created later: 1 key, would be deleted\n", "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "\nnew\nnew\n\n", "")
 	undo("--prefix", "a:", "--database", "0").want(t, exitOK, "~missing now: 1 key, written", "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nnew\nnew\n\n", "")
 	w.run(t, "-n", "3", "exists", "a:h").want(t, exitOK, "0\n", "")
 	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo holds the change log", "")
-	undo("--exact").want(t, exitOK, "~made later: 1 key, deleted", "")
+	undo("--exact").want(t, exitOK, "~created later: 1 key, deleted", "")
 	w.run(t, "--json", "cluster", "status").want(t, exitOK, `~"history":{"since_ms":0}`, "")
 	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nold\n\nold\n", "")
 	w.run(t, "-n", "3", "hget", "a:h", "f").want(t, exitOK, "old\n", "")
 
 	into := filepath.Join(t.TempDir(), "before")
-	undo("--into", into).want(t, exitOK, "~4 entries\nit has no function libraries", "")
+	undo("--into", into).want(t, exitOK, "~4 entries\nit contains no function libraries", "")
 	w.run(t, "backup", "verify", into).want(t, exitOK, "~complete and correct", "")
-	w.run(t, "undo", "--to", "-5m").want(t, exitUsage, "", "~want a past time")
+	w.run(t, "undo", "--to", "-5m").want(t, exitUsage, "", "~expected a time in the past")
 
 	lost, _ := filepath.Glob(filepath.Join(dir, "history", "p00001-*"))
 	for _, path := range lost {
@@ -74,7 +74,7 @@ func TestUndo_FindsAFlushInAScript(t *testing.T) {
 	w.run(t, "set", "e", "new")
 	w.run(t, "flushall", "nonsense") // a failed flush is not an event
 	w.run(t, "history").want(t, exitOK, "~FLUSHDB 0 (script or transaction)  default", "")
-	w.run(t, "undo", "--before", "last", "--exact").want(t, exitOK, "~made later: 4 keys, deleted", "")
+	w.run(t, "undo", "--before", "last", "--exact").want(t, exitOK, "~created later: 4 keys, deleted", "")
 	w.run(t, "get", "a").want(t, exitOK, "old\n", "")
 }
 
@@ -85,8 +85,8 @@ const fillScript = `for i = 1, 700 do redis.call('SET', ARGV[1] .. i, string.rep
 // With --exact, undo must delete the newer keys first. In a cache, it must report the evictions.
 func TestUndo_AtTheMemoryLimit(t *testing.T) {
 	for _, tc := range []struct{ name, eviction, flag, want string }{
-		{"exact deletes first", "noeviction", "--exact", "~made later: 700 keys, deleted\n"},
-		{"evictions are reported", "allkeys-lru", "--overwrite", "~but gone meanwhile"},
+		{"exact deletes first", "noeviction", "--exact", "~created later: 700 keys, deleted\n"},
+		{"evictions are reported", "allkeys-lru", "--overwrite", "~but gone since then"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -138,13 +138,13 @@ func TestUndo_NamesKeptKeysAndLeavesAnAuditLine(t *testing.T) {
 	w.run(t, "backup", saved)
 	w.run(t, "restore", saved, "--overwrite")
 	if r := w.run(t, "vega", "version", "key"); len(r.out) < len("1000000000") {
-		t.Errorf("the version after a restore has no margin: %s", r.out)
+		t.Errorf("version after a restore = %s, want at least 10 digits because restore raises all versions", r.out)
 	}
 	text, _ := os.ReadFile(log)
 	for subject, want := range map[string]int{"undo": 3, "undo --overwrite": 1, "undo --exact": 0, "load": 1, "restore": 1} {
 		line := regexp.MustCompile(`subject="?` + subject + `.* user=default remote=127`)
 		if got := len(line.FindAll(text, -1)); got != want {
-			t.Errorf("%d lines about %s, want %d:\n%s", got, subject, want, text)
+			t.Errorf("the audit log has %d lines for %s, want %d:\n%s", got, subject, want, text)
 		}
 	}
 }

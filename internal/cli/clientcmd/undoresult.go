@@ -20,7 +20,8 @@ func (j *undoJob) heading(plan *undo.Plan) string {
 	case j.reverted != nil:
 		return "the state before this change:\n" + j.revertedLines()
 	case j.limitedToEvent:
-		return j.eventLine() + plan.Describe() + "\nonly the databases of this event (see --all-databases)\n"
+		return j.eventLine() + plan.Describe() + "\nonly the databases that this event affected (see " +
+			"--all-databases)\n"
 	}
 	return j.eventLine() + plan.Describe() + "\n"
 }
@@ -106,21 +107,22 @@ func (j *undoJob) summary(r *putback.Result) string {
 	add(total.Missing, "missing now", true, "written", "")
 	add(total.Present, "still there", j.mode() != putback.KeepPresent, "replaced", "kept (see --overwrite)")
 	out.WriteString(keptKeys(r))
-	add(total.Newer, "made later", j.mode() == putback.Exact, "deleted", "kept (see "+deletes+")")
+	add(total.Newer, "created later", j.mode() == putback.Exact, "deleted", "kept (see "+deletes+")")
 	if total.Expired > 0 {
 		add(total.Expired, "expired", false, "", "left out")
 	}
 	if total.Gone > 0 {
-		add(total.Gone, "but gone meanwhile", false, "", "evicted at the memory limit, expired or deleted")
+		add(total.Gone, "but gone since then", false, "", "evicted at the memory limit, expired or deleted")
 	}
 	for _, c := range j.byDatabase(r) {
-		fmt.Fprintf(&out, "database %d: %s missing now, %s still there, %s made later\n",
+		fmt.Fprintf(&out, "database %d: %s missing now, %s still there, %s created later\n",
 			c.Database, countOf(c.Missing, "key"), countOf(c.Present, "key"), countOf(c.Newer, "key"))
 	}
 	if j.only.Key != nil && total.Missing+total.Present+total.Expired == 0 {
-		out.WriteString("the key did not exist at that moment\n")
+		out.WriteString("the key did not exist at that time\n")
 		if j.to != "" {
-			out.WriteString("--to includes the change at its time: to revert that change, use --before instead\n")
+			out.WriteString("--to includes a change made at exactly that time: to revert that change, use " +
+				"--before instead\n")
 		}
 	}
 	return out.String()
@@ -138,7 +140,7 @@ func keptKeys(r *putback.Result) (lines string) {
 		lines += "\n"
 	}
 	if len(r.Kept) > most {
-		lines += fmt.Sprintf("    and %d more; --json names up to %d\n", r.Total().Present-most, putback.MaxKept)
+		lines += fmt.Sprintf("    and %d more; --json lists up to %d\n", r.Total().Present-most, putback.MaxKept)
 	}
 	return lines
 }

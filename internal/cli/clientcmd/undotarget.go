@@ -14,7 +14,7 @@ import (
 
 // errAlreadyReverted indicates that the last change that a client made to the key, stored in
 // undoJob.reverted, was already reverted by an earlier run.
-var errAlreadyReverted = errors.New("the change is already reverted")
+var errAlreadyReverted = errors.New("the change has already been reverted")
 
 // revertedChanges is the maximum number of a key's recent changes that undo examines and lists.
 const revertedChanges = 1000
@@ -38,7 +38,7 @@ func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (un
 	for _, e := range slices.Backward(events) {
 		switch {
 		case job.before == "last" && e.GapFollows:
-			hint := "a later one may be in the gap: give an id from vega-client history"
+			hint := "the gap may hide a later one: specify an event ID from vega-client history"
 			return undo.Target{}, refused("the change log has a gap after the last known flush or swap", hint)
 		case job.before == "last", job.before == strconv.FormatUint(e.ID, 10):
 			return job.beforeEvent(&e)
@@ -48,7 +48,7 @@ func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (un
 	if job.before != "last" {
 		missing = "event " + job.before
 	}
-	hint := "see vega-client history; for any other mistake, give a time such as --to 5m"
+	hint := "see vega-client history; to undo any other kind of mistake, specify a time, such as --to 5m"
 	return undo.Target{}, refused("the change log has no "+missing, hint)
 }
 
@@ -64,8 +64,8 @@ func (j *undoJob) beforeEvent(e *undo.Event) (undo.Target, error) {
 		j.only.Databases = e.Databases
 		j.limitedToEvent = true
 	case !slices.Contains(e.Databases, key.Database):
-		text := fmt.Sprintf("event %d (%s) has not changed database %d", e.ID, e.Command, key.Database)
-		return undo.Target{}, refused(text, "give the database of the key with --database")
+		text := fmt.Sprintf("event %d (%s) did not change database %d", e.ID, e.Command, key.Database)
+		return undo.Target{}, refused(text, "specify the key's database with --database")
 	}
 	return e.Before(), nil
 }
@@ -87,7 +87,7 @@ func (a *app) atTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.T
 	}
 	events, err := eventsAt(ctx, past, at)
 	if len(events) > 0 {
-		text := fmt.Sprintf("--to %s is the state after %s", job.to, events[0].Command)
+		text := fmt.Sprintf("--to %s selects the state after %s", job.to, events[0].Command)
 		err = refused(text, "to undo that event, use --before instead; for the state after it, add a millisecond")
 	}
 	return undo.At(at), err
@@ -99,8 +99,8 @@ func (a *app) atTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.T
 func (a *app) beforeTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
 	at, err := pastTime("--before", job.before, a.Now())
 	if err != nil {
-		return undo.Target{}, usagef("--before %s: want last, the id of an event, or a past time such as "+
-			"2030-01-31T04:00:02.117Z", job.before)
+		return undo.Target{}, usagef("--before %s: expected last, an event ID, or a time in the past such "+
+			"as 2030-01-31T04:00:02.117Z", job.before)
 	}
 	key := job.only.Key
 	if key != nil && job.archive == "" {
@@ -119,8 +119,8 @@ func (a *app) beforeTime(ctx context.Context, job *undoJob, past *undo.Past) (un
 	case err != nil || len(events) == 0:
 		return undo.At(at.Add(-time.Millisecond)), err
 	case len(events) > 1:
-		text := fmt.Sprintf("%d events have the time %s", len(events), job.before)
-		return undo.Target{}, refused(text, "give an id from vega-client history")
+		text := fmt.Sprintf("%d events occurred at %s", len(events), job.before)
+		return undo.Target{}, refused(text, "specify an event ID from vega-client history")
 	}
 	return job.beforeEvent(&events[0])
 }
@@ -140,16 +140,16 @@ func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Pas
 		return undo.Target{}, explainMemory(err)
 	}
 	if len(writes) == 0 && history.Omitted > 0 {
-		text := fmt.Sprintf("the newest %d entries in the key's history have not changed it", revertedChanges)
-		return undo.Target{}, refused(text, "give --before and a time from vega-client history KEY --limit 0")
+		text := fmt.Sprintf("none of the latest %d entries in the key's history changed it", revertedChanges)
+		return undo.Target{}, refused(text, "use --before with a time from vega-client history KEY --limit 0")
 	}
 	if len(writes) == 0 {
 		text := fmt.Sprintf("the change log has no change to %.100q in database %d", key.Name, key.Database)
 		return undo.Target{}, refused(text, history.Notes()[0])
 	}
 	if history.HasGapAfter(writes[0]) {
-		hint := "a later one may be in the gap: give --before and a time from vega-client history KEY"
-		return undo.Target{}, refused("the change log has a gap after the last known change of the key", hint)
+		hint := "the gap may hide a later one: use --before with a time from vega-client history KEY"
+		return undo.Target{}, refused("the change log has a gap after the last known change to the key", hint)
 	}
 	job.reverted, err = past.Reverted(ctx, key, writes)
 	if err != nil {

@@ -29,13 +29,13 @@ func parseTTL(s string) (time.Duration, error) {
 	}
 	if n, err := strconv.ParseInt(number, 10, 64); err == nil {
 		if n <= 0 || n > int64(1<<63-1)/int64(unit) {
-			return 0, fmt.Errorf("the time to live %q is not between zero and 292 years", s)
+			return 0, fmt.Errorf("the time to live %q must be greater than zero and at most 292 years", s)
 		}
 		return time.Duration(n) * unit, nil
 	}
 	d, err := time.ParseDuration(s)
 	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("%q is not a time to live such as 90s, 15m, 24h, 7d or a number of seconds", s)
+		return 0, fmt.Errorf("%q is not a time to live: use 90s, 15m, 24h, 7d or a number of seconds", s)
 	}
 	return d, nil
 }
@@ -47,7 +47,7 @@ func parseTime(s string) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, s)
 	if err != nil {
-		return t, fmt.Errorf("%q is not a time such as 2030-01-31T12:00:00Z or unix seconds", s)
+		return t, fmt.Errorf("%q is not a time: use a form such as 2030-01-31T12:00:00Z, or Unix seconds", s)
 	}
 	return t, nil
 }

@@ -29,7 +29,7 @@ func TestValues_SpansReadWell(t *testing.T) {
 		90 * time.Second: "1m 30s", time.Hour: "1h", 25*time.Hour + 59*time.Minute: "1d 1h", -time.Second: "-1s",
 	} {
 		if got := span(d); got != want {
-			t.Errorf("%d: %s, want %s", d, got, want)
+			t.Errorf("span(%d) = %s, want %s", d, got, want)
 		}
 	}
 }
@@ -37,7 +37,7 @@ func TestValues_SpansReadWell(t *testing.T) {
 func TestValues_ByteSizesReadWell(t *testing.T) {
 	for n, want := range map[float64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 250 << 20: "250 MiB"} {
 		if got := byteSize(n); got != want {
-			t.Errorf("%v: %s, want %s", n, got, want)
+			t.Errorf("byteSize(%v) = %s, want %s", n, got, want)
 		}
 	}
 }

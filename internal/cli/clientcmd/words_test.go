@@ -21,12 +21,12 @@ func TestWords_LinesAreSplitAsRedisCliDoes(t *testing.T) {
 	} {
 		got, err := splitWords(line)
 		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: %q, %v; want %q", line, got, err, want)
+			t.Errorf("splitWords(%s) = %q, %v, want %q", line, got, err, want)
 		}
 	}
 	for _, bad := range []string{`set "k`, `set 'k'v`, "del a\x00b"} {
 		if got, err := splitWords(bad); err == nil {
-			t.Errorf("%s: split into %q", bad, got)
+			t.Errorf("splitWords(%s) = %q, want an error", bad, got)
 		}
 	}
 }
@@ -40,7 +40,8 @@ func TestWords_WhatIsShownQuotedCanBeTypedBack(t *testing.T) {
 			if shown != string(b) {
 				got, err := splitWords("get " + shown)
 				if err != nil || len(got) != 2 || got[1] != string(b) {
-					t.Fatalf("%q was shown as %s and read as %q, %v", b, shown, got, err)
+					t.Fatalf("%q was displayed as %s, which parses as %q, %v; want the original bytes",
+						b, shown, got, err)
 				}
 			}
 		}
@@ -61,7 +62,7 @@ func TestWords_BytesAreShownSoThatTheyCannotBeMistaken(t *testing.T) {
 		"a\u202eb":     `"a\xe2\x80\xaeb"`,
 	} {
 		if got := resp.Readable([]byte(in)); got != want {
-			t.Errorf("%q: %s, want %s", in, got, want)
+			t.Errorf("Readable(%q) = %s, want %s", in, got, want)
 		}
 	}
 }

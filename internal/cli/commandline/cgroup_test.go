@@ -13,9 +13,9 @@ func TestCgroup_GivesItsMemoryLimit(t *testing.T) {
 		"not Linux":            {nil, 0},
 		"no limit":             {map[string]string{"/proc/self/cgroup": "0::/\n", "/sys/fs/cgroup/memory.max": "max\n"}, 0},
 		"container, version 2": {map[string]string{"/proc/self/cgroup": "0::/\n", "/sys/fs/cgroup/memory.max": "2147483648\n"}, 2 << 30},
-		"systemd, the slice has less": {map[string]string{"/proc/self/cgroup": "0::/db.slice/vega-server.service\n",
+		"systemd, lower limit on slice": {map[string]string{"/proc/self/cgroup": "0::/db.slice/vega-server.service\n",
 			"/sys/fs/cgroup/db.slice/vega-server.service/memory.max": "2147483648\n", "/sys/fs/cgroup/db.slice/memory.max": "1073741824\n"}, 1 << 30},
-		"container, version 1, path of the host": {map[string]string{"/proc/self/cgroup": "4:memory:/docker/abc\n0::/docker/abc\n",
+		"container, version 1, host path": {map[string]string{"/proc/self/cgroup": "4:memory:/docker/abc\n0::/docker/abc\n",
 			"/sys/fs/cgroup/memory/memory.limit_in_bytes": "536870912\n"}, 512 << 20},
 		"no limit, version 1": {map[string]string{"/proc/self/cgroup": "4:memory:/\n", "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n"}, 0},
 	} {
@@ -26,7 +26,7 @@ func TestCgroup_GivesItsMemoryLimit(t *testing.T) {
 			return nil, fs.ErrNotExist
 		})
 		if got != c.want {
-			t.Errorf("%s: %d, want %d", name, got, c.want)
+			t.Errorf("%s: CgroupMemory() = %d, want %d", name, got, c.want)
 		}
 	}
 }
@@ -38,6 +38,6 @@ func TestCgroup_GivesItsSocketBuffers(t *testing.T) {
 	}
 	sockets := cgroupSockets(func(name string) ([]byte, error) { return []byte(files[name]), nil })
 	if got := sockets(); got != 8192 {
-		t.Errorf("the sockets have %d bytes, want 8192", got)
+		t.Errorf("socket buffer usage = %d bytes, want 8192", got)
 	}
 }

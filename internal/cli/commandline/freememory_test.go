@@ -9,14 +9,14 @@ func TestFreeMemory_CountsOtherProcessesButNotThePageCache(t *testing.T) {
 		limited bool
 	}{
 		"no limit": {files: map[string]string{"/proc/self/cgroup": "0::/\n", "/sys/fs/cgroup/memory.max": "max\n"}},
-		"version 2, the parent is fuller": {map[string]string{
+		"version 2, parent has less free memory": {map[string]string{
 			"/proc/self/cgroup":               "0::/a/b\n",
 			"/sys/fs/cgroup/a/b/memory.max":   "800\n",
 			"/sys/fs/cgroup/a/memory.max":     "1000\n",
 			"/sys/fs/cgroup/a/memory.current": "990\n",
 			"/sys/fs/cgroup/a/memory.stat":    "file 500\nshmem 200\ninactive_file 100\nactive_file 200\n",
 		}, 210, true},
-		"version 1, path of the host": {map[string]string{
+		"version 1, host path": {map[string]string{
 			"/proc/self/cgroup":                           "4:memory:/docker/abc\n",
 			"/sys/fs/cgroup/memory/memory.limit_in_bytes": "1000\n",
 			"/sys/fs/cgroup/memory/memory.usage_in_bytes": "990\n",

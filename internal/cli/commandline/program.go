@@ -113,8 +113,9 @@ func (p *Program[T]) help(root *cobra.Command) string {
 	}
 	b.WriteString("\nExamples:\n")
 	b.WriteString(p.Help.Examples)
-	b.WriteString("\n  --config file                       TOML file of settings\n")
-	b.WriteString("  --bind host, --port number          the parts of --addr; Redis's names of settings are flags too\n")
+	b.WriteString("\n  --config file                       TOML configuration file\n")
+	b.WriteString("  --bind host, --port number          set one part of --addr; Redis setting names " +
+		"also work as flags\n")
 	b.WriteString(p.Help.Flags)
 	b.WriteString("  --help                              print this help\n")
 	b.WriteString(others)
@@ -126,7 +127,7 @@ func (p *Program[T]) help(root *cobra.Command) string {
 func (p *Program[T]) Config(long, example string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "config [settings]",
-		Short:   "print the settings in effect and where each came from, as a file",
+		Short:   "print the effective settings and their sources as a configuration file",
 		Long:    long,
 		Example: example,
 		Args:    NoArgs,
@@ -166,7 +167,7 @@ func (p *Program[T]) Version(details string) *cobra.Command {
 func (p *Program[T]) Licenses() *cobra.Command {
 	return &cobra.Command{
 		Use:   "licenses",
-		Short: "print the licences of this program and of its libraries",
+		Short: "print the licenses of this program and its dependencies",
 		Args:  NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			_, err := io.WriteString(p.Stdout, licenses.Text())
@@ -178,7 +179,7 @@ func (p *Program[T]) Licenses() *cobra.Command {
 // NoArgs is a cobra argument validator that rejects all positional arguments.
 func NoArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return fmt.Errorf("unexpected argument %[2]q: %[1]s takes none", cmd.Name(), args[0])
+		return fmt.Errorf("unexpected argument %[2]q: %[1]s takes no arguments", cmd.Name(), args[0])
 	}
 	return nil
 }

@@ -45,7 +45,8 @@ func TestProgram_RunsWithTheSettingsInEffect(t *testing.T) {
 		return nil
 	})
 	if code != 0 || complaints != "" || got.Partitions != 8 || got.Addr != "127.0.0.1:7" || got.LogLevel != "debug" {
-		t.Errorf("exit code %d, %q, %+v", code, complaints, got)
+		t.Errorf("run() = %d with stderr %q and settings %+v, want 0, no errors, and the values from the "+
+			"file, flag and environment", code, complaints, got)
 	}
 }
 
@@ -57,14 +58,15 @@ func TestProgram_ErrorsAreOneLineAndExitCode1(t *testing.T) {
 	}{
 		"flag":     {[]string{"--partitons=3"}, nil, `did you mean "partitions"?`},
 		"command":  {[]string{"confg"}, nil, `unknown command "confg" (did you mean "config"?)`},
-		"argument": {[]string{"version", "x"}, nil, `unexpected argument "x": version takes none`},
+		"argument": {[]string{"version", "x"}, nil, `unexpected argument "x": version takes no arguments`},
 		"setting":  {[]string{"--partitions=-1"}, nil, "partitions"},
 		"file":     {[]string{"config", "--config=nowhere"}, nil, "nowhere"},
 		"failure":  {nil, errors.New("two\r\nlines"), "two; lines"},
 	} {
 		code, out, complaints := run(tc.args, nil, func(config.Server) error { return tc.err })
 		if code != 1 || out != "" || strings.Count(complaints, "\n") != 1 || !strings.HasPrefix(complaints, "vega-server: ") || !strings.Contains(complaints, tc.want) {
-			t.Errorf("%s: exit code %d, %q, %q, want %q", name, code, out, complaints, tc.want)
+			t.Errorf("%s: run() = %d with stdout %q and stderr %q, want 1 and a one-line error containing %q",
+				name, code, out, complaints, tc.want)
 		}
 	}
 }
@@ -79,22 +81,22 @@ func TestHelp_IsMadeOfTheProgramsTextsItsCommandsAndItsSettings(t *testing.T) {
 	} {
 		i := strings.Index(out[at:], want)
 		if i < 0 {
-			t.Fatalf("%q is missing, or not behind what it belongs behind:\n%s", want, out)
+			t.Fatalf("%q is missing or out of order in the help output:\n%s", want, out)
 		}
 		at += i
 	}
 	if _, out, _ = run([]string{"config", "--help"}, nil, nil); !strings.Contains(out, "LONG") || !strings.Contains(out, "EXAMPLE") {
-		t.Errorf("help of config: %s", out)
+		t.Errorf("config --help printed %s, want the long description and the example", out)
 	}
 }
 
 func TestProgram_PrintsItsConfigAndVersion(t *testing.T) {
 	code, out, _ := run([]string{"config", "--config=f.toml"}, nil, nil)
 	if code != 0 || !strings.Contains(out, "partitions = 8") || !strings.Contains(out, "# file") {
-		t.Errorf("exit code %d: %s", code, out)
+		t.Errorf("config exited with %d and printed %s, want 0 and partitions = 8 attributed to the file", code, out)
 	}
 	if code, out, _ := run([]string{"version"}, nil, nil); code != 0 || !strings.HasPrefix(out, "vega-server ") || strings.Count(out, "\n") != 1 {
-		t.Errorf("exit code %d: %q", code, out)
+		t.Errorf("version exited with %d and printed %q, want 0 and one line that starts with vega-server", code, out)
 	}
 }
 
@@ -118,7 +120,7 @@ func TestProgram_StoppingHasTheTimeItIsGiven(t *testing.T) {
 			t.Errorf("Run() returned %v and logged %s, want a clean stop with its reason and timeout", err, log)
 		}
 		if err := s.Run("", func(context.Context) error { return errors.New("boom") }); err == nil || err.Error() != "stopped, but not cleanly: boom" {
-			t.Errorf("got %v", err)
+			t.Errorf("Run() with a failing close = %v, want an error that reports an unclean stop", err)
 		}
 	})
 }
@@ -130,8 +132,8 @@ func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 		defer close(never)
 		hang := func(context.Context) error { <-never; return nil }
 		began := time.Now()
-		if err := s.Run("", hang); err == nil || err.Error() != "not stopped within 8s; ended anyway; GIVEN UP" || time.Since(began) != 8*time.Second {
-			t.Errorf("after %v: %v", time.Since(began), err)
+		if err := s.Run("", hang); err == nil || err.Error() != "shutdown did not finish within 8s; exiting anyway; GIVEN UP" || time.Since(began) != 8*time.Second {
+			t.Errorf("Run() returned after %v with %v, want a timeout error after 8s", time.Since(began), err)
 		}
 		ended := make(chan error, 1)
 		go func() { ended <- s.Run("", hang) }()
@@ -142,12 +144,12 @@ func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 		synctest.Wait()
 		select {
 		case err := <-ended:
-			t.Fatalf("ended too early: %v", err)
+			t.Fatalf("Run() returned %v before the second signal, want it to keep waiting", err)
 		default:
 		}
 		signals <- syscall.SIGINT
-		if err := <-ended; err == nil || err.Error() != "ended immediately after the second signal; AT ONCE" {
-			t.Errorf("got %v", err)
+		if err := <-ended; err == nil || err.Error() != "exiting immediately after a second signal; AT ONCE" {
+			t.Errorf("Run() = %v, want the error for a second signal", err)
 		}
 	})
 }
@@ -157,9 +159,9 @@ func TestProgram_ReloadIsLogged(t *testing.T) {
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	Reload(logger, func() error { return nil })
 	Reload(logger, func() error { return errors.New("line 3:\nnonsense") })
-	for _, want := range []string{"the files were read again", `error="line 3:; nonsense"`} {
+	for _, want := range []string{"reloaded the files", `error="line 3:; nonsense"`} {
 		if !strings.Contains(log.String(), want) {
-			t.Errorf("%s is missing in %s", want, log)
+			t.Errorf("the log does not contain %s:\n%s", want, log)
 		}
 	}
 }

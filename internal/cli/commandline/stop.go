@@ -56,10 +56,10 @@ func (s *Stop) Run(why string, close func(context.Context) error) error {
 			return nil
 		case sig := <-s.Signals:
 			if sig != syscall.SIGHUP && time.Since(began) >= SameStop {
-				return errors.New("ended immediately after the second signal; " + s.AtOnce)
+				return errors.New("exiting immediately after a second signal; " + s.AtOnce)
 			}
 		case <-deadline:
-			return fmt.Errorf("not stopped within %s; ended anyway%s", limit, s.GivenUp)
+			return fmt.Errorf("shutdown did not finish within %s; exiting anyway%s", limit, s.GivenUp)
 		}
 	}
 }
@@ -67,10 +67,11 @@ func (s *Stop) Run(why string, close func(context.Context) error) error {
 // Reload handles SIGHUP by calling reload and logging the result.
 func Reload(logger *slog.Logger, reload func() error) {
 	if err := reload(); err != nil {
-		logger.Error("reload failed; what the error names stays unchanged", "error", OneLine(err.Error()))
+		logger.Error("reload failed; the previous contents of the affected files remain in effect",
+			"error", OneLine(err.Error()))
 		return
 	}
-	logger.Info("the files were read again")
+	logger.Info("reloaded the files")
 }
 
 // NewLogger returns a logger that writes to w in the format and at the level configured in c. The

@@ -23,7 +23,7 @@ func NotifyReady(environ []string, logger *slog.Logger, status string) {
 			conn.Close()
 		}
 		if err != nil {
-			logger.Warn("cannot tell systemd that the program has started", "err", err)
+			logger.Warn("cannot notify systemd that startup is complete", "err", err)
 		}
 	}
 }

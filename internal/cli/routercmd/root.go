@@ -21,16 +21,17 @@ func Run(env *Env) int {
 	}
 	root := p.Root(func(_ *cobra.Command, s config.Router) error { return run(env, s) })
 	root.AddCommand(p.Config(
-		`Prints the settings that a router with the same flags, environment and file would use. The output is a
-configuration file, and says where each setting comes from. No router is started.`, ""), p.Version(""), p.Licenses())
+		`Prints the settings that a router would use with the same flags, environment and configuration file.
+The output is a configuration file that shows where each setting came from.
+No router is started.`, ""), p.Version(""), p.Licenses())
 	return p.Execute(root, env.Args)
 }
 
 // help returns the part of vega-router --help that is not generated from the settings.
 func help() commandline.Help {
 	return commandline.Help{
-		Usage: `vega-router is a proxy for clients that cannot use a cluster by themselves. They speak RESP or the native
-protocol to it, as to a single server, and it sends each request to the right node.
+		Usage: `vega-router is a proxy for clients that have no cluster support. Clients speak RESP or the native
+protocol to it as if it were a single server, and it forwards each request to the right node.
 
 Usage:
   vega-router --cluster HOST:PORT[,HOST:PORT] [settings]
@@ -42,8 +43,8 @@ Usage:
   vega-router --config /etc/vegadb/vega-router.toml          settings from a file
   VEGA_ROUTER_CLUSTER=10.0.0.1:8342 vega-router              settings from the environment
 
-Every setting below can be a flag, a line of the file (request-timeout = "2s") or a
-variable (VEGA_ROUTER_REQUEST_TIMEOUT=2s); a flag overrides a variable, and a variable overrides the file.
+Every setting can be given as a flag, in the configuration file (request-timeout = "2s"), or as an environment
+variable (VEGA_ROUTER_REQUEST_TIMEOUT=2s). Flags override variables, and variables override the file.
 `,
 	}
 }

@@ -31,7 +31,7 @@ func run(env *Env, s config.Router) error {
 	commandline.NotifyReady(env.Environ, logger, "running")
 	stop := commandline.Stop{
 		Timeout: s.Front.ShutdownTimeout, Signals: env.Signals, Logger: logger,
-		AtOnce: "clients with unanswered requests do not know their outcome",
+		AtOnce: "clients with requests in flight will not learn their outcome",
 	}
 	for sig := range env.Signals {
 		if sig != syscall.SIGHUP {
@@ -39,7 +39,7 @@ func run(env *Env, s config.Router) error {
 		}
 		commandline.Reload(logger, r.Reload)
 	}
-	return stop.Run("no signals", r.Close)
+	return stop.Run("signal channel closed", r.Close)
 }
 
 // writeBanner prints the startup banner, which shows the router's and the cluster's addresses.
@@ -54,8 +54,8 @@ func writeBanner(w io.Writer, s *config.Router, r Router) {
 		cluster += " (TLS)"
 	}
 	fmt.Fprintf(w, "  cluster  %s\n", cluster)
-	fmt.Fprintln(w, "  users    those of the cluster")
+	fmt.Fprintln(w, "  users    same as the cluster")
 	if _, port, err := net.SplitHostPort(r.Addr()); err == nil && s.Front.TLSCert == "" && s.ClusterUser == "" {
-		fmt.Fprintf(w, "Try, and stop it with Ctrl-C:\n  redis-cli -p %s\n", port)
+		fmt.Fprintf(w, "Press Ctrl-C to stop. To connect:\n  redis-cli -p %s\n", port)
 	}
 }

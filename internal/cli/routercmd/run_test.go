@@ -88,12 +88,12 @@ func TestSignals_EndTheRouterInAnOrderlyWay(t *testing.T) {
 			synctest.Wait()
 			for _, want := range []string{"127.0.0.1:8350", "http://127.0.0.1:8351", "10.0.0.1:8342,10.0.0.2:8342", "redis-cli -p 8350"} {
 				if !strings.Contains(w.out.String(), want) {
-					t.Errorf("standard output does not name %s: %s", want, w.out.String())
+					t.Errorf("the banner does not contain %s: %s", want, w.out.String())
 				}
 			}
 			w.signals <- sig
 			if code := <-done; code != 0 {
-				t.Errorf("%s: exit code %d: %s", sig, code, w.err.String())
+				t.Errorf("after %s, exit code = %d, want 0; stderr: %s", sig, code, w.err.String())
 			}
 		})
 	}
@@ -108,12 +108,13 @@ func TestSIGHUP_ReloadsAndNeverEndsTheRouter(t *testing.T) {
 		w.reload = errors.New("users.acl: line 3:\nnonsense")
 		w.signals <- syscall.SIGHUP
 		synctest.Wait()
-		if w.reloads != 2 || !strings.Contains(w.err.String(), "the files were read again") || !strings.Contains(w.err.String(), "line 3:; nonsense") {
-			t.Errorf("%d reloads: %s", w.reloads, w.err.String())
+		if w.reloads != 2 || !strings.Contains(w.err.String(), "reloaded the files") || !strings.Contains(w.err.String(), "line 3:; nonsense") {
+			t.Errorf("got %d reloads, want 2, with one success and one failure logged; stderr: %s",
+				w.reloads, w.err.String())
 		}
 		w.signals <- syscall.SIGTERM
 		if code := <-done; code != 0 {
-			t.Errorf("exit code %d", code)
+			t.Errorf("after SIGTERM, exit code = %d, want 0", code)
 		}
 	})
 }
@@ -133,12 +134,13 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 		synctest.Wait()
 		select {
 		case code := <-done:
-			t.Fatalf("it ended with %d: %s", code, w.err.String())
+			t.Fatalf("the router exited with code %d before the second signal; stderr: %s", code, w.err.String())
 		default:
 		}
 		w.signals <- syscall.SIGINT
 		if code := <-done; code != 1 || !strings.Contains(w.err.String(), "second signal") {
-			t.Errorf("exit code %d: %s", code, w.err.String())
+			t.Errorf("exit code = %d with stderr %s, want 1 and an error about the second signal",
+				code, w.err.String())
 		}
 	})
 }
@@ -152,11 +154,11 @@ func TestStop_RouterThatDoesNotStopIsGivenUp(t *testing.T) {
 		done := w.start()
 		began := time.Now()
 		w.signals <- syscall.SIGTERM
-		if code := <-done; code != 1 || !strings.Contains(w.err.String(), "not stopped within 8s") {
-			t.Errorf("exit code %d: %s", code, w.err.String())
+		if code := <-done; code != 1 || !strings.Contains(w.err.String(), "did not finish within 8s") {
+			t.Errorf("exit code = %d with stderr %s, want 1 and a timeout error", code, w.err.String())
 		}
 		if took := time.Since(began); took != 8*time.Second {
-			t.Errorf("it took %s", took)
+			t.Errorf("the shutdown took %s, want 8s", took)
 		}
 	})
 }
@@ -175,10 +177,10 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 		"missing file":     {[]string{"--config=nowhere.toml"}, nil, "nowhere.toml"},
 		"exposed":          {[]string{"--cluster=a:1", "--addr=:8350"}, nil, "--allow-no-auth"},
 		"version argument": {[]string{"version", "x"}, nil, `"x"`},
-		"no start": {[]string{"--cluster=a:1"}, func(w *world) {
+		"startup fails": {[]string{"--cluster=a:1"}, func(w *world) {
 			w.Start = func(app.RouterOptions) (Router, error) { return nil, fmt.Errorf("two\nlines") }
 		}, "two; lines"},
-		"no clean stop": {[]string{"--cluster=a:1"}, func(w *world) {
+		"unclean shutdown": {[]string{"--cluster=a:1"}, func(w *world) {
 			w.close = func() error { return errors.New("boom") }
 			go func() { w.signals <- syscall.SIGTERM }()
 		}, "not cleanly: boom"},
@@ -193,7 +195,7 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 			last = last[i+1:]
 		}
 		if code != 1 || !strings.HasPrefix(last, "vega-router: ") || !strings.Contains(last, tc.want) {
-			t.Errorf("%s: exit code %d: %q, want %q", name, code, last, tc.want)
+			t.Errorf("%s: Run() = %d with the error %q, want 1 and an error containing %q", name, code, last, tc.want)
 		}
 	}
 }
@@ -201,11 +203,11 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 func TestHelp_ShowsEverySettingAndExamples(t *testing.T) {
 	w := newWorld("--help")
 	if code := Run(&w.Env); code != 0 {
-		t.Errorf("exit code %d", code)
+		t.Errorf("Run(--help) = %d, want 0", code)
 	}
 	for _, s := range config.RouterTable().Rows {
 		if !strings.Contains(w.out.String(), "--"+s.Name) {
-			t.Errorf("help does not name --%s", s.Name)
+			t.Errorf("the help output does not list --%s", s.Name)
 		}
 	}
 	for _, want := range []string{"Examples:", "vega-router --cluster 127.0.0.1:8342", "VEGA_ROUTER_CLUSTER=", "Limits"} {
@@ -219,16 +221,17 @@ func TestConfig_PrintsWhatWouldBeInEffect(t *testing.T) {
 	w := newWorld("config", "--cluster=a:1", "--request-timeout=2s")
 	w.Environ = []string{"VEGA_ROUTER_LOG_LEVEL=debug"}
 	if code := Run(&w.Env); code != 0 {
-		t.Fatalf("exit code %d: %s", code, w.err.String())
+		t.Fatalf("Run(config) = %d, want 0; stderr: %s", code, w.err.String())
 	}
 	for _, want := range []string{`cluster = "a:1"`, `request-timeout = "2s"`, "# flag", "# environment", "# default"} {
 		if !strings.Contains(w.out.String(), want) {
-			t.Errorf("%q is missing in %s", want, w.out.String())
+			t.Errorf("the output of config does not contain %q:\n%s", want, w.out.String())
 		}
 	}
 	w = newWorld("version")
 	if code := Run(&w.Env); code != 0 || !strings.HasPrefix(w.out.String(), "vega-router ") {
-		t.Errorf("version: %d %q", code, w.out.String())
+		t.Errorf("Run(version) = %d with output %q, want 0 and a line that starts with vega-router",
+			code, w.out.String())
 	}
 }
 

@@ -18,7 +18,7 @@ func writeBanner(w io.Writer, c config.Server, node Node) {
 	overTLS := c.ClientTLS()
 	fmt.Fprintf(w, "  data     %s (native protocol and RESP%s)\n", node.Addr(), overTLS)
 	if a := node.RedisClusterAddr(); a != "" {
-		fmt.Fprintf(w, "  cluster  %s (RESP%s, only for clients of Redis Cluster)\n", a, overTLS)
+		fmt.Fprintf(w, "  cluster  %s (RESP%s, only for Redis Cluster clients)\n", a, overTLS)
 	}
 	if c.UnixSocket != "" {
 		fmt.Fprintf(w, "  socket   %s\n", c.UnixSocket)
@@ -29,7 +29,7 @@ func writeBanner(w io.Writer, c config.Server, node Node) {
 	if peers := node.PeerAddr(); peers != "" {
 		fmt.Fprintf(w, "  peers    %s", peers)
 		if c.Join != "" {
-			fmt.Fprintf(w, ", of the cluster at %s", c.Join)
+			fmt.Fprintf(w, ", joining the cluster at %s", c.Join)
 		} else {
 			fmt.Fprintf(w, "; other nodes join with --join %s", peers)
 			if c.ClusterSecretFile != "" {
@@ -39,7 +39,7 @@ func writeBanner(w io.Writer, c config.Server, node Node) {
 		fmt.Fprintln(w)
 	}
 	if c.InMemory {
-		fmt.Fprintf(w, "  promise  none: all data is lost when the server ends (in-memory)\n")
+		fmt.Fprintf(w, "  promise  none: all data is lost when the server exits (in-memory)\n")
 	} else {
 		fmt.Fprintf(w, "  files    %s\n", c.DataDir)
 		fmt.Fprintf(w, "  promise  %s (fsync %s)\n", promise(c.Fsync), c.Fsync)
@@ -51,11 +51,11 @@ func writeBanner(w io.Writer, c config.Server, node Node) {
 func promise(fsync string) string {
 	switch fsync {
 	case config.FsyncAlways:
-		return "a write is on disk before its reply"
+		return "writes are on disk before they are acknowledged"
 	case config.FsyncEverySec:
-		return "a write is on disk within a second; a power cut may lose that second"
+		return "writes reach the disk within a second; a power failure may lose the last second"
 	default:
-		return "the operating system decides when a write is on disk; a power cut may lose later writes"
+		return "the operating system decides when writes reach the disk; a power failure may lose recent writes"
 	}
 }
 
@@ -67,9 +67,9 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	users, open := node.Users()
 	switch {
 	case open && c.AllowNoAuth:
-		users += "; also for other machines (allow-no-auth)"
+		users += "; also open to other machines (allow-no-auth)"
 	case open && c.Unprotected() && !c.ExpectsPasswords():
-		users += "; also for other machines (protected-mode no)"
+		users += "; also open to other machines (protected-mode no)"
 	}
 	if !open || c.HasPasswords() || c.AllowNoAuth || c.Unprotected() {
 		fmt.Fprintf(w, "  users    %s\n", users)
@@ -81,8 +81,8 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	if inCluster {
 		replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
 		fmt.Fprintf(w,
-			"Ready after %s: %s is one of %d nodes of the cluster. "+
-				"A write is acknowledged when %d of the %d replicas of its partition have it.",
+			"Ready after %s: %s is one of %d nodes in the cluster. A write is acknowledged once %d of the "+
+				"%d replicas of its partition have it.",
 			took.Round(time.Millisecond), f.Cluster.NameOf(f.Node.NodeID), len(f.Cluster.Members),
 			replicas/2+1, replicas)
 	} else {
@@ -90,7 +90,7 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 			status.CountOf(f.Node.Keys, "key"), status.CountOf(f.Node.Partitions, "partition"))
 	}
 	if !open || c.TLSCert != "" {
-		fmt.Fprint(w, " Ctrl-C stops it.\n")
+		fmt.Fprint(w, " Press Ctrl-C to stop.\n")
 		return
 	}
 	writeExamples(w, node, inCluster)
@@ -100,7 +100,7 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 // connects to the node, so that the caller can print further examples.
 func writeExamples(w io.Writer, node Node, inCluster bool) (client string) {
 	host, port, _ := net.SplitHostPort(node.Addr()) // a listening address is always valid
-	fmt.Fprint(w, " Try, and stop it with Ctrl-C:\n")
+	fmt.Fprint(w, " Press Ctrl-C to stop. Commands to try:\n")
 	client = "vega-client"
 	redis := "redis-cli -p " + port
 	if node.Addr() != config.Default().Addr {

@@ -21,17 +21,18 @@ func newCerts(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certs DIR [NODE[=HOST,…] …]",
 		Short: "create, renew and list TLS certificates for nodes and clients",
-		Long: `Keeps a small certificate authority (CA) in the folder DIR, for clusters that have no other.
+		Long: `Manages a small certificate authority (CA) in DIR, for clusters that do not already have a CA.
 
-For each NODE it creates a folder with what the node needs: a certificate for clients, which reach the node as one of its
-HOSTs (without any: as NODE), and one for the other nodes. Certificates that exist are kept. At the end it lists all of them.
+For each NODE, it creates a directory with two certificates: one that the node presents to clients, and one that it
+presents to other nodes. Clients must connect to one of the node's HOSTs, or to NODE if no HOST is given. Existing
+certificates are kept. Finally, it lists all certificates.
 
-Clients need ca.crt, to know the servers. Keep DIR secret and off the nodes: who has its keys can create nodes and read
-all data. A node or client reads renewed files by itself.`,
+Clients need ca.crt to verify the servers. Keep DIR secret and do not store it on the nodes, because anyone who has its
+keys can add nodes and read all data. Nodes and clients reload renewed certificates automatically.`,
 		Example: `  vega-server certs certs db1=db1.example,10.0.0.1 db2=10.0.0.2 db3=10.0.0.3
   scp certs/db1/* root@db1.example:/etc/vegadb/
-  vega-server certs certs --client shop       a certificate for a client, if the servers ask for one (tls-client-ca)
-  vega-server certs certs --renew 60          renew what expires within 60 days`,
+  vega-server certs certs --client shop       create a client certificate, for servers that set tls-client-ca
+  vega-server certs certs --renew 60          renew certificates that expire within 60 days`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := vfs.CheckLocal(args[0]); err != nil {

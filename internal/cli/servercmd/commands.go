@@ -17,10 +17,10 @@ import (
 func newHashPassword(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "hash-password",
-		Short: "create the password hash for the users file",
-		Long: `Asks for a password on the terminal, or reads one line from standard input, and prints its salted hash
-as a rule for the users file or ACL SETUSER, with the leading #.
-The password cannot be an argument, because every user of the machine could see it.`,
+		Short: "create a password hash for the users file",
+		Long: `Prompts for a password, or reads one line from standard input, and prints its salted hash with a
+leading #. Use the output as a rule in the users file or in ACL SETUSER.
+The password cannot be passed as an argument, because other users on the machine could see it.`,
 		Example: "  vega-server hash-password\n  printf '%s' \"$PASSWORD\" | vega-server hash-password",
 		Args:    commandline.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -34,7 +34,8 @@ The password cannot be an argument, because every user of the machine could see 
 			}
 			if env.ReadPassword != nil {
 				fmt.Fprint(env.Stderr,
-					"\nPaste the last line, with its #, into the users file:\n\n  user NAME on #… ~* &* +@all -@dangerous\n\n")
+					"\nPaste the last line, including the #, into the users file:\n"+
+						"\n  user NAME on #… ~* &* +@all -@dangerous\n\n")
 			}
 			_, err = fmt.Fprintln(env.Stdout, "#"+text)
 			return err

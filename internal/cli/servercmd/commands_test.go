@@ -21,7 +21,7 @@ func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {
 	for name, args := range map[string][]string{"help": {"--help"}, "help-repair": {"repair", "--help"}} {
 		w := newWorld(args...)
 		if code := Run(&w.Env); code != 0 || w.err.String() != "" {
-			t.Fatalf("exit code %d: %s", code, w.err.String())
+			t.Fatalf("Run() = %d, want 0 and no errors; stderr: %s", code, w.err.String())
 		}
 		path := filepath.Join("testdata", name+".golden")
 		if *update {
@@ -48,10 +48,10 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	}
 	w, code := convert()
 	for _, want := range []string{
-		"redis.conf:1: maxmemory: taken: memory-limit = 1GiB\n", "warning: durability is off", "1 of 4 lines are not possible",
+		"redis.conf:1: maxmemory: taken: memory-limit = 1GiB\n", "warning: durability is off", "1 of 4 lines could not",
 	} {
 		if code != 1 || !strings.Contains(w.err.String(), want) {
-			t.Errorf("code %d, and %q is missing in\n%s", code, want, w.err.String())
+			t.Errorf("Run() = %d, want 1 and %q in stderr:\n%s", code, want, w.err.String())
 		}
 	}
 	c, err := loadSettings([]string{"--config=x"}, nil, func(string) ([]byte, error) {
@@ -63,8 +63,9 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	if text, err := os.ReadFile(users); err != nil || !strings.Contains(string(text), "-flushall") {
 		t.Errorf("reading the users file returned %q, %v, want the rule -flushall", text, err)
 	}
-	if w, code := convert(); code != 1 || w.out.String() != "" || !strings.Contains(w.err.String(), "exists and was not changed: name a new file") {
-		t.Errorf("a second time: code %d, %s", code, w.err.String())
+	if w, code := convert(); code != 1 || w.out.String() != "" || !strings.Contains(w.err.String(), "already exists") {
+		t.Errorf("converting again: Run() = %d, want 1 and an error that the users file exists; stderr: %s",
+			code, w.err.String())
 	}
 }
 
@@ -73,12 +74,12 @@ func TestConfig_PrintsAFileThatGivesTheSameSettings(t *testing.T) {
 	w.files["f"] = "partitions = 8\n"
 	w.Environ = []string{"VEGA_MEMORY_LIMIT=1GiB"}
 	if code := Run(&w.Env); code != 0 {
-		t.Fatal(w.err.String())
+		t.Fatalf("Run(config) = %d, want 0; stderr: %s", code, w.err.String())
 	}
 	text := w.out.String()
 	for _, want := range []string{"# flag", "# file", "# environment", "# default"} {
 		if !strings.Contains(text, want) {
-			t.Errorf("%q is missing in\n%s", want, text)
+			t.Errorf("the output of config does not contain %q:\n%s", want, text)
 		}
 	}
 	c, err := loadSettings([]string{"--config=x"}, nil, func(string) ([]byte, error) { return []byte(text), nil })
@@ -110,7 +111,7 @@ func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
 		"pipe":             {func(w *world) { w.Stdin = strings.NewReader("s3cret\nrest") }, ""},
 		"pipe, no newline": {func(w *world) { w.Stdin = strings.NewReader("s3cret") }, ""},
 		"terminal":         {func(w *world) { w.ReadPassword = ask("s3cret", "s3cret") }, ""},
-		"typing slip":      {func(w *world) { w.ReadPassword = ask("s3cret", "s3cert") }, "differ"},
+		"typo":             {func(w *world) { w.ReadPassword = ask("s3cret", "s3cert") }, "differ"},
 		"nothing":          {func(w *world) {}, "empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +130,7 @@ func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
 					code, w.out.String(), w.err.String())
 			}
 			if strings.Contains(w.out.String()+w.err.String(), "s3cret") {
-				t.Error("the password is shown")
+				t.Error("the output contains the plaintext password")
 			}
 			f, err := w.FS.Create("users")
 			if err != nil {
@@ -155,7 +156,7 @@ func TestExamples_ConfigurationLoads(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.DataDir != "/var/lib/vegadb" {
-		t.Errorf("data-dir is %s", c.DataDir)
+		t.Errorf("data-dir = %s, want /var/lib/vegadb", c.DataDir)
 	}
 }
 
@@ -177,9 +178,9 @@ func TestExamples_UsersFileIsAccepted(t *testing.T) {
 	}
 	for name, may := range map[string][2]bool{"default": {}, "shop": {true, false}, "ops": {true, true}} {
 		if u, err := users.Authenticate(name, "change-me"); err != nil {
-			t.Errorf("the password that the file's comment names does not work for %s", name)
+			t.Errorf("Authenticate(%q) with the password documented in the file = %v, want nil", name, err)
 		} else if u.MayWrite() != may[0] || u.MayAdmin() != may[1] {
-			t.Errorf("%s is %+v", name, u)
+			t.Errorf("user %s = %+v, want write and admin permissions %v", name, u, may)
 		}
 	}
 }
@@ -205,6 +206,6 @@ func TestExamples_DropInForAClusterIsAccepted(t *testing.T) {
 		t.Error(err)
 	}
 	if c.Join == "" || c.PeerTLSCA == "" || c.UsersFile == "" {
-		t.Errorf("%d variables, and they set too little: %+v", len(environ), c)
+		t.Errorf("the %d variables produce %+v, want join, peer-tls-ca and users-file to be set", len(environ), c)
 	}
 }

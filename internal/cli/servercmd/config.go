@@ -21,31 +21,32 @@ import (
 // effective settings, with a --from flag that converts a Redis configuration file.
 func newConfig(env *Env, p *commandline.Program[config.Server], redis *redisconf.CommandLine) *cobra.Command {
 	cmd := p.Config(
-		`Prints the settings that a server with the same flags, environment and file would use. The output is a
-configuration file, and says where each setting comes from. The value of requirepass is hidden: put it
-back before you use the file. No server is started.
+		`Prints the settings that a server would use with the same flags, environment and configuration file. The output
+is a configuration file that shows where each setting came from. The value of requirepass is hidden, so fill it in
+before you use the file. No server is started.
 
-With --from, it converts the configuration of a Redis or Valkey instead. Standard error says for each line
-whether it is taken, not needed or not possible. If one is not possible, the exit code is 1. Users go into a
-new file, which --users-file names (default: users.acl).`,
+With --from, it converts a Redis or Valkey configuration file instead. Each line is reported on standard error as
+"taken", "not needed" or "not possible", and the exit code is 1 if any line cannot be converted. Users are written
+to a new file, named by --users-file (default: users.acl).`,
 		"  vega-server config --memory-limit 2GiB > vega-server.toml\n"+
 			"  vega-server config --config vega-server.toml\n"+
 			"  vega-server config --from /etc/redis/redis.conf > vega-server.toml")
-	from := cmd.Flags().String("from", "", "configuration file of Redis or Valkey to convert")
+	from := cmd.Flags().String("from", "", "Redis or Valkey configuration file to convert")
 	printSettings := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if !cmd.Flags().Changed("from") {
 			return printSettings(cmd, args)
 		}
 		if redis.Given() {
-			return errors.New("--from converts only the file: give the other arguments to the server")
+			return errors.New("--from converts only the file; pass the other arguments to the server")
 		}
 		usersFile := "users.acl"
 		cmd.Flags().Visit(func(f *pflag.Flag) {
 			if f.Name == "users-file" {
 				usersFile = f.Value.String()
 			} else if f.Name != "from" {
-				err = fmt.Errorf("--from and --%s: convert first, and give this flag to the server", f.Name)
+				err = fmt.Errorf("--from cannot be combined with --%s; convert the file first, then pass "+
+					"this flag to the server", f.Name)
 			}
 		})
 		if err != nil {
@@ -90,7 +91,8 @@ func convertConfig(env *Env, from, usersFile string) error {
 		return err
 	}
 	if impossible > 0 {
-		return fmt.Errorf("the configuration is written, but %d of %d lines are not possible", impossible, len(r.Lines))
+		return fmt.Errorf("the configuration was written, but %d of %d lines could not be converted",
+			impossible, len(r.Lines))
 	}
 	return nil
 }
@@ -101,7 +103,8 @@ func createUsersFile(path, text string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		// The existing file could be the aclfile of a running Redis server.
-		return fmt.Errorf("%s exists and was not changed: name a new file for the users with --users-file", path)
+		return fmt.Errorf("%s already exists and was not changed; choose a new file for the users "+
+			"with --users-file", path)
 	}
 	if err != nil {
 		return err

@@ -17,10 +17,10 @@ func newCheck(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check DIR",
 		Short: "check a data directory and report whether a server can start with it",
-		Long: `Reads every snapshot and the whole log of a data directory, and says whether a server can start with it
-and has all data. It changes nothing. No server may use the directory at the same time.
+		Long: `Reads every snapshot and the entire log in a data directory, and reports whether a server can start
+from it without losing data. It does not modify the directory, which must not be in use by a server.
 
-The exit code is 0 if everything is correct, and 1 if something is damaged.`,
+The exit code is 0 if the directory is intact, and 1 if anything is corrupt.`,
 		Example: "  vega-server check ./vega-data\n  vega-server check --json /var/lib/vegadb",
 		Args:    oneDir,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -45,11 +45,11 @@ func newRepair(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "repair DIR",
 		Short: "show how to repair a data directory; with --apply, repair it",
-		Long: `Lists which damaged files must be removed from a data directory so that a server can start with it, and
-which data would be lost. Without --apply it changes nothing. With --apply it moves damaged files to
-DIR/damaged and deletes none. Make a copy of the directory first.
+		Long: `Lists the corrupt files that must be removed from a data directory before a server can start from it, and
+the data that would be lost. Nothing is changed unless you add --apply, which moves the corrupt files to
+DIR/damaged. No file is deleted. Make a copy of the directory first.
 
-The exit code is 0 if the directory is correct or was repaired, and 1 otherwise.`,
+The exit code is 0 if the directory is intact or was repaired, and 1 otherwise.`,
 		Example: "  vega-server repair ./vega-data\n  vega-server repair --apply ./vega-data",
 		Args:    oneDir,
 		RunE: func(_ *cobra.Command, args []string) error {

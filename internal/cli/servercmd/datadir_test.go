@@ -31,7 +31,7 @@ func TestCheckAndRepair_AcceptAHealthyDirectory(t *testing.T) {
 		w := newWorld(args...)
 		newDataDir(t, w.FS)
 		if code := Run(&w.Env); code != 0 {
-			t.Errorf("%v: exit code %d: %s%s", args, code, w.out.String(), w.err.String())
+			t.Errorf("Run(%v) = %d, want 0; output: %s%s", args, code, w.out.String(), w.err.String())
 		}
 		if !strings.Contains(w.out.String(), "verdict: ok") || w.err.String() != "" {
 			t.Errorf("%v printed %q and the errors %q, want the verdict ok and no error",
@@ -52,11 +52,11 @@ func TestCheckAndRepair_SayWhatIsDamagedAndChangeNothing(t *testing.T) {
 		f.Write(damaged)
 		f.Close()
 		if code := Run(&w.Env); code != 1 {
-			t.Errorf("%v: exit code %d", args, code)
+			t.Errorf("Run(%v) = %d, want 1", args, code)
 		}
 		wantOneLine(t, w, "d is damaged")
 		if !strings.Contains(w.out.String(), "VEGA") {
-			t.Errorf("%v: the report does not name the file: %s", args, w.out.String())
+			t.Errorf("Run(%v): the report does not mention the corrupt file VEGA: %s", args, w.out.String())
 		}
 		if args[1] == "--json" {
 			var r datadir.Report
@@ -70,7 +70,7 @@ func TestCheckAndRepair_SayWhatIsDamagedAndChangeNothing(t *testing.T) {
 		}
 		after, _ := io.ReadAll(f)
 		if !bytes.Equal(after, damaged) {
-			t.Errorf("%v changed the file", args)
+			t.Errorf("Run(%v) modified the corrupt file, want it unchanged", args)
 		}
 	}
 }
@@ -97,11 +97,11 @@ func TestCheckAndRepair_NeedADirectoryThatNobodyUses(t *testing.T) {
 				defer lock.Close()
 			}
 			if code := Run(&w.Env); code != 1 {
-				t.Errorf("%s, %s: exit code %d", command, name, code)
+				t.Errorf("%s, %s: exit code = %d, want 1", command, name, code)
 			}
 			wantOneLine(t, w, tc.want)
 			if w.out.String() != "" {
-				t.Errorf("%s, %s: standard output %q", command, name, w.out.String())
+				t.Errorf("%s, %s: stdout = %q, want no output", command, name, w.out.String())
 			}
 		}
 	}

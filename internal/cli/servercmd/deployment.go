@@ -60,7 +60,7 @@ func (d *deployment) needsLogin() bool {
 }
 
 func (d *deployment) checkUsers(string) string {
-	return unless(d.settings.UsersFile != "", "name the file with --aclfile")
+	return unless(d.settings.UsersFile != "", "specify the file with --aclfile")
 }
 
 func (d *deployment) checkDisabledCommands(list string) string {
@@ -94,11 +94,11 @@ func (d *deployment) checkPort(port string) string {
 
 func (d *deployment) checkCluster(string) string {
 	return unless(d.settings.HasPeers(),
-		"this node would take writes on its own, so form a cluster with --join (docs/cluster.md)")
+		"this node would accept writes independently, so form a cluster with --join (docs/cluster.md)")
 }
 
 func (d *deployment) checkDurable(string) string {
-	return unless(!d.settings.InMemory, "add --appendonly yes, without --in-memory")
+	return unless(!d.settings.InMemory, "add --appendonly yes and remove --in-memory")
 }
 
 // checkFlags checks a variable that holds additional command-line flags for Redis.

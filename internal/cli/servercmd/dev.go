@@ -26,10 +26,10 @@ const devTimeout = time.Minute
 // temporary.
 func runDev(env *Env, c config.Server, n int, keep bool) error {
 	if n < 1 || n > maxDev {
-		return fmt.Errorf("--dev %d: a number of nodes from 1 to %d", n, maxDev)
+		return fmt.Errorf("--dev %d: the number of nodes must be between 1 and %d", n, maxDev)
 	}
 	if c.InMemory {
-		return fmt.Errorf("--dev: in-memory nodes cannot form a cluster; without --data-dir, the data is temporary")
+		return fmt.Errorf("--dev: in-memory nodes cannot form a cluster; for temporary data, just omit --data-dir")
 	}
 	port, err := devPort(c.Addr)
 	if err != nil {
@@ -81,7 +81,7 @@ func devPort(addr string) (int, error) {
 		return 0, err
 	}
 	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		return 0, fmt.Errorf("--dev: the nodes must have a loopback address; %s is not one", addr)
+		return 0, fmt.Errorf("--dev requires a loopback address, but the address is %s", addr)
 	}
 	return strconv.Atoi(text)
 }
@@ -100,11 +100,11 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 		}
 		fmt.Fprintf(w, ", peers %s\n", node.PeerAddr())
 	}
-	fmt.Fprintf(w, "  ports    the first port of any node has all data\n")
+	fmt.Fprintf(w, "  ports    any node's first port serves all keys\n")
 	if keep {
 		fmt.Fprintf(w, "  files    %s\n", c.DataDir)
 	} else {
-		fmt.Fprintf(w, "  files    temporary; --data-dir keeps them\n")
+		fmt.Fprintf(w, "  files    temporary; use --data-dir to keep them\n")
 	}
 	replicas := min(c.Replicas, len(cluster.Nodes()))
 	partitions := cluster.Nodes()[0].Facts().Node.Partitions
@@ -113,12 +113,12 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 	} else if c.Partitions == 0 {
 		fmt.Fprintf(w, "  keys     in one partition, which is fastest; --dev 5 spreads them over the nodes\n")
 	}
-	fmt.Fprintf(w, "  promise  a write is on the disks of %d of %d nodes before its reply (fsync %s)\n",
+	fmt.Fprintf(w, "  promise  writes are on disk on %d of %d nodes before they are acknowledged (fsync %s)\n",
 		replicas/2+1, replicas, c.Fsync)
 	fmt.Fprintf(w, "Ready after %s.", took.Round(time.Millisecond))
 	client := writeExamples(w, cluster.Nodes()[0], true)
 	if partitions > 1 {
-		fmt.Fprintf(w, "To see which nodes get which keys:\n"+
+		fmt.Fprintf(w, "To see how keys are distributed over the nodes:\n"+
 			"  %s bench --records 10000 --duration 1s --keep\n  %s cluster partitions\n", client, client)
 	}
 }

@@ -43,11 +43,11 @@ func TestDevelopmentFormats_AreRefusedAndLeftUntouched(t *testing.T) {
 		output := w.out.String() + w.err.String()
 		if code != 1 || !strings.Contains(output, version.ErrDevelopmentFormat.Error()) ||
 			strings.Contains(output, "damaged") {
-			t.Errorf("%s: exit code %d: %s", line, code, output)
+			t.Errorf("Run(%s) = %d, want 1 and ErrDevelopmentFormat; output: %s", line, code, output)
 		}
 	}
 	if !maps.Equal(contentsOf(t, original), contentsOf(t, os.DirFS("old"))) {
-		t.Error("the files have changed")
+		t.Error("the commands modified the old files, want them unchanged")
 	}
 }
 

@@ -144,11 +144,11 @@ func wantOneLine(t *testing.T, w *world, parts ...string) {
 	t.Helper()
 	text := w.err.String()
 	if !strings.HasPrefix(text, "vega-server: ") || strings.Count(text, "\n") != 1 || !strings.HasSuffix(text, "\n") {
-		t.Errorf("standard error is not one line from vega-server: %q", text)
+		t.Errorf(`stderr = %q, want a single line that starts with "vega-server: "`, text)
 	}
 	for _, p := range parts {
 		if !strings.Contains(text, p) {
-			t.Errorf("%q is missing in %q", p, text)
+			t.Errorf("stderr = %q, want it to contain %q", text, p)
 		}
 	}
 }

@@ -29,8 +29,8 @@ func newHealth(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health [settings]",
 		Short: "check whether a server on this machine can serve clients",
-		Long: `Requests /readyz from the server that has the same admin-addr, and prints the answer. The exit code is 0 if the server can serve
-clients. This is the HEALTHCHECK of the container image.`,
+		Long: `Requests /readyz from the server at admin-addr and prints the response. The exit code is 0 if the
+server can serve clients. The container image uses this command as its HEALTHCHECK.`,
 		Example: "  vega-server health\n  vega-server health --admin-addr 127.0.0.1:7001",
 		Args:    commandline.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -50,7 +50,7 @@ clients. This is the HEALTHCHECK of the container image.`,
 func checkHealth(ctx context.Context, out io.Writer, scheme, addr string) error {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return errors.New("the server has no admin-addr, so its health is unknown")
+		return errors.New("cannot check the server's health, because admin-addr is not set")
 	}
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "localhost"

@@ -13,7 +13,7 @@ func TestHealth_FollowsReadyz(t *testing.T) {
 	status := http.StatusOK
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/readyz" {
-			t.Errorf("requested %s", r.URL)
+			t.Errorf("the health check requested %s, want /readyz", r.URL)
 		}
 		w.WriteHeader(status)
 		w.Write([]byte("loading 40 %\n"))
@@ -34,7 +34,7 @@ func TestHealth_FollowsReadyz(t *testing.T) {
 		t.Error(err)
 	}
 	if err := checkHealth(t.Context(), &out, "http://", ""); err == nil {
-		t.Error("a server without an admin port is healthy")
+		t.Error("checkHealth() without an admin address = nil, want an error")
 	}
 }
 

@@ -111,7 +111,8 @@ func (d *deployment) checkConventions(table []convention, logger *slog.Logger) e
 			switch remedy := c.check(d, value); {
 			case remedy == "":
 			case !inImage || slices.Contains(ignored, name):
-				logger.Warn("this setting of another container image has no effect", "name", name, "remedy", remedy)
+				logger.Warn("this setting is meant for another container image and has no effect",
+					"name", name, "remedy", remedy)
 			default:
 				problems = append(problems, name+" is not in effect: "+remedy)
 				ignored = append(ignored, name)

@@ -146,7 +146,7 @@ func TestOtherImages_VolumeMustBeInUse(t *testing.T) {
 		}
 		err = d.checkConventions([]convention{{dir, (*deployment).checkVolume}}, slog.New(slog.DiscardHandler))
 		if (err == nil) != c.starts {
-			t.Errorf("%s: got the error %v, want a start: %t", name, err, c.starts)
+			t.Errorf("%s: checkConventions() = %v, want success = %t", name, err, c.starts)
 		}
 	}
 }

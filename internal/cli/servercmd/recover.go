@@ -28,21 +28,23 @@ func newRecover(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover DIR...",
 		Short: "restart from the remaining data after a cluster has permanently lost its majority",
-		Long: `For emergencies: too many nodes of a cluster are permanently lost. Stop all other nodes, never start them again,
-and bring their data directories to one machine. Name all of them: each may have data that the others lack.
+		Long: `Use this in an emergency, when a cluster has permanently lost too many nodes. Stop all surviving
+nodes, never start them again, and copy their data directories to one machine. List all of the directories,
+because each may contain data that the others are missing.
 
-recover takes the newest copy of each slot, and the newest users, settings and functions. It reports what may be
-lost. With --to, it also writes a new data directory: a node that is alone in a new cluster, and needs memory for
-all the data. The old nodes cannot talk to it. No DIR is changed.
+recover selects the newest copy of each slot and the newest users, settings and functions, and reports what may
+have been lost. With --to, it also writes a new data directory. That directory belongs to the only node of a new
+cluster, which needs enough memory for all the data. The old nodes cannot connect to it. No DIR is modified.
 
-If committed writes contradict each other, for example because a node was started from an old copy, recover stops.
-Choose a side with --prefer.`,
-		Example: `  vega-server recover db1 db2 db3                          only report
+If committed writes conflict, for example because a node was started from an old copy of its data, recover stops.
+Use --prefer to choose which side wins.`,
+		Example: `  vega-server recover db1 db2 db3                          print a report only
   vega-server recover db1 db2 db3 --to new
-  vega-server recover db1 db2 db3 --to new --prefer db2    db2 wins a contradiction`,
+  vega-server recover db1 db2 db3 --to new --prefer db2    resolve conflicts in favor of db2`,
 		Args: func(_ *cobra.Command, args []string) (err error) {
 			if len(args) == 0 {
-				return errors.New("recover takes the data directories of all remaining nodes: vega-server recover DIR DIR")
+				return errors.New("recover requires the data directories of all surviving nodes: " +
+					"vega-server recover DIR DIR")
 			}
 			for _, path := range args {
 				err = cmp.Or(err, vfs.CheckLocal(path))
@@ -57,8 +59,8 @@ Choose a side with --prefer.`,
 			found, err := node.RecoverLastCopy(context.Background(),
 				node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}}, paths)
 			if errors.Is(err, salvage.ErrContradiction) {
-				return fmt.Errorf("%w. Nothing was written. Add --prefer DIR to keep one side and give up the other. "+
-					"To compare them first, recover each to a directory of its own", err)
+				return fmt.Errorf("%w. Nothing was written. Add --prefer DIR to keep one side and discard "+
+					"the other. To compare them first, recover each side into a separate directory", err)
 			}
 			if err != nil {
 				return err
@@ -68,7 +70,8 @@ Choose a side with --prefer.`,
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "write the data to a new data `directory`")
-	cmd.Flags().StringArrayVar(&prefer, "prefer", nil, "this `directory` wins a contradiction; if repeated, the first")
+	cmd.Flags().StringArrayVar(&prefer, "prefer", nil, "resolve conflicts in favor of this `directory`; if "+
+		"given several times, the first wins")
 	return cmd
 }
 
@@ -95,36 +98,38 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, paths node.LastCopyPaths) {
 			fmt.Fprintln(w, "  supplies the users, settings and functions")
 		}
 		for _, damage := range source.Damage {
-			fmt.Fprintf(w, "  DAMAGED: %v\n", damage)
+			fmt.Fprintf(w, "  CORRUPT: %v\n", damage)
 		}
 	}
 	fmt.Fprintf(w, "Result:\n  keys: %d, in %d of %d partitions\n", c.Keys, c.Partitions-len(c.Missing), c.Partitions)
-	list("  LOST: partitions %s have no copy here\n", c.Missing)
+	list("  LOST: none of these directories has a copy of partitions %s\n", c.Missing)
 	if len(paths.Prefer) > 0 {
-		fmt.Fprintf(w, "  LOST: any writes that contradict %s\n", strings.Join(paths.Prefer, ", "))
+		fmt.Fprintf(w, "  LOST: any writes that conflict with %s\n", strings.Join(paths.Prefer, ", "))
 	}
-	list("  MAY BE LOST: the latest writes of partitions %s, which other nodes could acknowledge without these\n", c.Behind)
+	list("  MAY BE LOST: the latest writes to partitions %s, which other nodes could have "+
+		"acknowledged on their own\n", c.Behind)
 	if c.MetaBehind {
-		fmt.Fprintln(w, "  MAY BE LOST: the latest changes of users, settings and functions")
+		fmt.Fprintln(w, "  MAY BE LOST: the latest changes to users, settings and functions")
 	}
-	fmt.Fprintln(w, "  MAY BE LOST: writes after a directory was copied, and the last ones without fsync always")
-	fmt.Fprintln(w, "  MAY BE TORN: a transaction across partitions, if its write to one of them is lost")
-	list("  LIKELY TORN: partitions %s lack their part of a transaction that others have committed\n", c.Torn)
+	fmt.Fprintln(w, "  MAY BE LOST: writes made after a directory was copied, and the latest writes unless "+
+		"fsync was set to always")
+	fmt.Fprintln(w, "  MAY BE TORN: any cross-partition transaction whose write to one of its partitions is lost")
+	list("  LIKELY TORN: partitions %s are missing their part of a transaction that others have committed\n", c.Torn)
 	if c.DroppedBatches > 0 {
-		fmt.Fprintf(w, "  MAY BE LOST: batches of transactions across partitions with a part missing here: %d\n",
+		fmt.Fprintf(w, "  MAY BE LOST: batches of cross-partition transactions with a missing part: %d\n",
 			c.DroppedBatches)
 	}
 	if c.CommittedBatches > 0 {
-		fmt.Fprintf(w, "  batches of transactions across partitions that were pending, and are kept: %d\n",
+		fmt.Fprintf(w, "  batches of cross-partition transactions that were pending and have been kept: %d\n",
 			c.CommittedBatches)
 	}
 	if c.Unconfirmed > 0 {
-		fmt.Fprintf(w, "  writes that are kept, although no directory shows whether they were committed: %d\n",
+		fmt.Fprintf(w, "  writes that were kept although no directory shows whether they were committed: %d\n",
 			c.Unconfirmed)
 	}
 	if users := auth.NewUsers(types.Table(), false); c.Users != "" && users.Install(c.Users, 1) == nil {
 		summary, _ := users.Summary()
-		fmt.Fprintf(w, "  users, with the passwords that these nodes last knew: %s\n", summary)
+		fmt.Fprintf(w, "  users, with the last passwords known to these nodes: %s\n", summary)
 	} else {
 		fmt.Fprintln(w, "  LOST: the users. Without --users-file or --requirepass, clients will need no password")
 	}

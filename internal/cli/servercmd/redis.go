@@ -139,7 +139,8 @@ func (r *redisStart) launch(c vegadb.Config) (Node, error) {
 	node, err := r.env.Launch(c)
 	var failure *net.OpError
 	if r.adminMayMove && errors.As(err, &failure) && fmt.Sprint(failure.Addr) == c.AdminAddr {
-		c.Logger.Warn("the admin port is taken, so the server uses another one: set admin-addr", "err", err)
+		c.Logger.Warn("the admin port is in use, so the server picks a free one; set admin-addr "+
+			"to choose a port", "err", err)
 		c.AdminAddr = "127.0.0.1:0"
 		return r.env.Launch(c)
 	}
@@ -165,21 +166,21 @@ func (r *redisStart) logNotes(c *config.Server, logger *slog.Logger) {
 		case redisconf.NotNeeded:
 			unneeded[line.Name] = true
 		case redisconf.Lowered:
-			logger.Warn("this setting of Redis is lowered to VegaDB's maximum",
+			logger.Warn("this Redis setting was lowered to VegaDB's maximum",
 				"setting", line.Name, "now", line.Reason)
 		case redisconf.NotPossible:
-			logger.Warn("this setting of Redis is ignored", "setting", line.Name, "reason", line.Reason)
+			logger.Warn("this Redis setting is ignored", "setting", line.Name, "reason", line.Reason)
 			fallthrough
 		default:
 			delete(unneeded, line.Name) // this line overrides an earlier one
 		}
 	}
 	if len(unneeded) > 0 {
-		logger.Info("these settings of Redis are not needed",
+		logger.Info("these Redis settings are not needed",
 			"settings", strings.Join(slices.Sorted(maps.Keys(unneeded)), " "))
 	}
 	if r.staysDurable {
-		logger.Warn(`the server stays durable despite save "" and appendonly no, `+
-			"because it has a peer address or finds VegaDB's data", "data_dir", c.DataDir)
+		logger.Warn(`the server stays durable despite save "" and appendonly no, because it has a peer `+
+			"address or found existing VegaDB data", "data_dir", c.DataDir)
 	}
 }

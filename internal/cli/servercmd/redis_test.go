@@ -66,7 +66,7 @@ func TestRedisCommandLine_ChangesOnlyWhatItNames(t *testing.T) {
 	} {
 		w := inImage(args)
 		if code := w.launch(); code != 0 {
-			t.Errorf("%s: exit code %d: %s", args, code, w.err.String())
+			t.Errorf("%s: exit code = %d, want 0; stderr: %s", args, code, w.err.String())
 			continue
 		}
 		var flags []string
@@ -128,7 +128,7 @@ func TestRedisCommandLine_LogsEachUnneededSettingOnce(t *testing.T) {
 	log := w.err.String()
 	for text, want := range map[string]int{`settings="hz masterauth"`: 1, "hz": 1, "setting=logfile": 1, "secret": 0} {
 		if got := strings.Count(log, text); got != want {
-			t.Errorf("the log has %q %d times, want %d:\n%s", text, got, want, log)
+			t.Errorf("the log contains %q %d times, want %d:\n%s", text, got, want, log)
 		}
 	}
 }
@@ -141,13 +141,14 @@ func TestProtoMaxBulkLen_IsKeptInAContainerAndLoweredToTheMaximum(t *testing.T) 
 		code := w.launch()
 		log := w.err.String()
 		if code != 0 || !strings.Contains(log, "cgroup_limit") {
-			t.Fatalf("%s: got exit code %d, want 0 and a container: %s", value, code, log)
+			t.Fatalf("%s: got exit code %d, want 0 and the cgroup limit in the log: %s", value, code, log)
 		}
 		if got := w.node.cfg.MaxValueBytes; got != want {
 			t.Errorf("%s: max-value-bytes is %d, want %d", value, got, want)
 		}
-		if got := strings.Contains(log, "is lowered"); got != (value == "1gb") {
-			t.Errorf("%s: the log says that it is lowered: %t, want that only above the maximum:\n%s", value, got, log)
+		if got := strings.Contains(log, "was lowered"); got != (value == "1gb") {
+			t.Errorf("%s: warning about a lowered value logged = %t, want it only for values above "+
+				"the maximum:\n%s", value, got, log)
 		}
 	}
 }
@@ -162,7 +163,7 @@ func TestRedisName_BringsItsPortAndItsVersionLine(t *testing.T) {
 		w = newWorld("--version")
 		w.Name = name
 		if w.launch(); !strings.HasPrefix(w.out.String(), "Redis server v=8.") {
-			t.Errorf("%s --version prints %q, want the form of Redis", name, w.out.String())
+			t.Errorf("%s --version printed %q, want Redis's format", name, w.out.String())
 		}
 	}
 }
@@ -180,7 +181,8 @@ func TestProtectedMode_OpensTheClientPortOnlyWithoutPasswords(t *testing.T) {
 		w := inImage(args)
 		code := w.launch()
 		if got := w.node.cfg.ExpectsPasswords(); code != 0 || got != wantLogin || w.node.cfg.AllowNoAuth {
-			t.Errorf("%s: other machines need a login: %t, want %t\n%s", args, got, wantLogin, w.err.String())
+			t.Errorf("%s: ExpectsPasswords() = %t, want %t, with exit code 0 and allow-no-auth off; stderr:\n%s",
+				args, got, wantLogin, w.err.String())
 		}
 	}
 }
@@ -211,10 +213,10 @@ func TestRedisName_ClosesTheRedisClusterPortButTheFlagPortDoesNot(t *testing.T) 
 		w := inImage("--port|7000")
 		w.Name = name
 		if code := w.launch(); code != 0 {
-			t.Fatalf("%s: exit code %d: %s", name, code, w.err.String())
+			t.Fatalf("%s: exit code = %d, want 0; stderr: %s", name, code, w.err.String())
 		}
 		if closed := w.node.cfg.RedisClusterAddr == config.RedisClusterNone; closed != wantClosed {
-			t.Errorf("%s --port 7000 closes the Redis Cluster port: %t, want %t", name, closed, wantClosed)
+			t.Errorf("%s --port 7000: Redis Cluster port disabled = %t, want %t", name, closed, wantClosed)
 		}
 	}
 }
@@ -256,6 +258,6 @@ func TestStart_TakesTheBudgetFromTheMachineOutsideACgroup(t *testing.T) {
 	}
 	cfg := w.node.cfg
 	if limit := cfg.Budget.CapDataLimit(cfg.MemoryLimit) >> 20; limit < 440 || limit > 480 {
-		t.Errorf("the data may take %d of 512 MiB, want nearly all", limit)
+		t.Errorf("data limit = %d MiB on a 512 MiB machine, want 440 to 480 MiB", limit)
 	}
 }

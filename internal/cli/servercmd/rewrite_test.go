@@ -19,7 +19,7 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := os.Symlink(file, link); err != nil && runtime.GOOS == "windows" {
-		t.Skip("Windows allows links only with a privilege:", err)
+		t.Skip("creating symbolic links on Windows requires a privilege:", err)
 	} else if err != nil {
 		t.Fatal(err)
 	}
@@ -44,9 +44,9 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 		t.Errorf("the rewritten file has mode %v (error %v), want 0640", info.Mode(), err)
 	}
 	if files, _ := os.ReadDir(dir); len(files) != 2 {
-		t.Errorf("the directory has %v, want 2 files and no temporary one", files)
+		t.Errorf("the directory contains %v, want 2 files and no temporary file", files)
 	}
 	if rewriter("", c, from) != nil {
-		t.Error("there is no file to write")
+		t.Error("rewriter() without a configuration file returned a function, want nil")
 	}
 }

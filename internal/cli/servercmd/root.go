@@ -42,7 +42,8 @@ func Run(env *Env) int {
 		if cmd.Flags().Changed("dev") {
 			if *importing != "" {
 				return errors.New(
-					"--import and --dev: import into a single node, or load the file with vega-client load")
+					"--import cannot be combined with --dev; import into a single node, or load the file " +
+						"with vega-client load")
 			}
 			// Use the directory as it was given, because it holds the nodes' directories and no
 			// Redis files.
@@ -63,10 +64,11 @@ func Run(env *Env) int {
 		serverEnv.Launch = redis.launch
 		return runServer(&serverEnv, cfg, p.Origins, p.Table.FilePath(cmd.Flags(), env.Environ))
 	})
-	dev = root.Flags().Int("dev", 0, "run this number of nodes in this process, on loopback, as one cluster")
+	dev = root.Flags().Int("dev", 0, "run a cluster with this many nodes in this process, on loopback addresses")
 	importing = root.Flags().String("import", "",
-		"begin with the data of a backup or an archive, or of a snapshot file of Redis or Valkey: a path or s3://…")
-	timeline = root.Flags().String("import-timeline", "", "with --import of an archive that has forked: the timeline")
+		"start with the data from a backup, an archive, or a Redis or Valkey snapshot file: a path or s3://…")
+	timeline = root.Flags().String("import-timeline", "", "the timeline to import, if the archive given to "+
+		"--import has forked")
 	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
 		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p, &redis.commandLine),
 		p.Version(fmt.Sprintf("cluster version %d", clusterversion.Newest)), p.Licenses())
@@ -88,24 +90,24 @@ Usage:
 `,
 		Examples: `  vega-server                                           durable, on loopback, data in ./vega-data
   vega-server --in-memory --addr 127.0.0.1:7000         a cache
-  vega-server --fsync everysec --memory-limit 2GiB      faster writes, a second at risk
+  vega-server --fsync everysec --memory-limit 2GiB      faster writes, but the last second may be lost
   vega-server --config /etc/vegadb/vega-server.toml     settings from a file
   VEGA_LOG_FORMAT=json vega-server                      settings from the environment
-  vega-server redis.conf --appendonly yes               in place of a Redis or Valkey, with its dump.rdb
-  vega-server config --from redis.conf > vega.toml      settings from those of a Redis or Valkey
-  vega-server --import /var/lib/redis/dump.rdb          a new node with the data of a Redis or Valkey
-  vega-server --import s3://my-bucket/vegadb/monday     a new node with the data of a backup
-  vega-server --dev 3                                   a cluster of three nodes in one process
+  vega-server redis.conf --appendonly yes               replace Redis or Valkey and load its dump.rdb
+  vega-server config --from redis.conf > vega.toml      convert a Redis or Valkey configuration
+  vega-server --import /var/lib/redis/dump.rdb          start a new node from a Redis or Valkey snapshot
+  vega-server --import s3://my-bucket/vegadb/monday     start a new node from a backup
+  vega-server --dev 3                                   a three-node cluster in one process
   vega-server --peer-addr 10.0.0.2:8344 --join 10.0.0.1:8344 --cluster-secret-file cluster.secret …
-                                                        one more node of a cluster
+                                                        add a node to a cluster
 
-Every setting can be a flag, a line of the file (memory-limit = "2GiB") or a
-variable (VEGA_MEMORY_LIMIT=2GiB); a flag overrides a variable, and a variable overrides the file.
+Every setting can be given as a flag, in the configuration file (memory-limit = "2GiB"), or as an environment
+variable (VEGA_MEMORY_LIMIT=2GiB). Flags override variables, and variables override the file.
 `,
-		Flags: `  --dev n                             run n nodes in this process, on loopback, as one cluster, for experiments. Data is
-                                      temporary without --data-dir; --addr is the address of the first node
-  --import file                       begin with the data of a snapshot file of Redis or Valkey. The data directory must be new
-  --import-timeline id                with --import of an archive that has forked: the timeline to take
+		Flags: `  --dev n                             run an n-node cluster in this process, for experiments. It listens
+                                      on loopback, starting at --addr. Data is temporary unless --data-dir is set
+  --import file                       load a Redis or Valkey snapshot at startup. The data directory must be new
+  --import-timeline id                the timeline to import, if the archive given to --import has forked
 `,
 	}
 }

@@ -49,7 +49,7 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	// Report readiness to systemd while the node waits for its peers. Otherwise systemctl start
 	// would block, and an operator could not start the nodes one after another.
 	cfg.OnWaitForCluster = func() {
-		commandline.NotifyReady(env.Environ, logger, "waiting for the other nodes of --join")
+		commandline.NotifyReady(env.Environ, logger, "waiting for the other nodes listed in --join")
 	}
 	cfg.OnSettings = func(_, now *config.Server) error {
 		level.Set(config.SlogLevel(now.LogLevel))
@@ -78,18 +78,18 @@ func (env *Env) newBudget(c *config.Server, logger *slog.Logger) *footprint.Budg
 	memory := commandline.ProcessMemory(env.ReadFile)
 	budget := commandline.NewBudget(memory, env.ReadFile)
 	if memory.Dedicated {
-		logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", memory.Bytes,
+		logger.Info("the default limits are derived from the cgroup's memory limit", "cgroup_limit", memory.Bytes,
 			"memory_limit", c.MemoryLimit, "max_value_bytes", c.MaxValueBytes)
 	}
 	if most := budget.MaxData(); c.MemoryLimit > most {
-		logger.Warn("memory-limit does not fit into the memory budget, so the node will be full earlier: "+
+		logger.Warn("memory-limit exceeds the memory budget, so the node will fill up before reaching it: "+
 			"lower memory-limit, or give the container or machine more memory", "most_data", most)
 	}
 	return budget
 }
 
 // errStopped is returned by launch if a signal interrupts startup.
-var errStopped = errors.New("stopped before it had started")
+var errStopped = errors.New("stopped during startup")
 
 // startGrace is how long startup may continue after a shutdown signal. Startup usually finishes
 // within this time, which allows the node to shut down gracefully.
@@ -120,7 +120,7 @@ func (r *running) launch(c vegadb.Config) (Node, error) {
 				grace = time.After(startGrace)
 			}
 		case <-grace:
-			r.logger.Info("stopped before it had started")
+			r.logger.Info("stopped during startup")
 			return nil, errStopped
 		}
 	}
@@ -173,8 +173,8 @@ func (r *running) loop(started time.Time) error {
 func (r *running) stop(why string) error {
 	s := commandline.Stop{
 		Timeout: r.settings.ShutdownTimeout, Signals: r.env.Signals, Logger: r.logger,
-		AtOnce:  "writes acknowledged under fsync always are on disk",
-		GivenUp: "; writes acknowledged under fsync always are on disk",
+		AtOnce:  "writes acknowledged with fsync always are on disk",
+		GivenUp: "; writes acknowledged with fsync always are on disk",
 	}
 	return s.Run(why, r.node.Close)
 }

@@ -28,11 +28,12 @@ func TestSignals_EndTheServerInAnOrderlyWay(t *testing.T) {
 				done := w.start()
 				synctest.Wait()
 				if ready := strings.Contains(w.out.String(), "Ready"); ready == loading {
-					t.Errorf("loading %v: standard output is %q", loading, w.out.String())
+					t.Errorf(`loading = %v: stdout = %q, want "Ready" only once loading has finished`,
+						loading, w.out.String())
 				}
 				w.signals <- sig
 				if code := <-done; code != 0 {
-					t.Errorf("%s: exit code %d: %s", sig, code, w.err.String())
+					t.Errorf("after %s, exit code = %d, want 0; stderr: %s", sig, code, w.err.String())
 				}
 				<-w.node.closed
 			})
@@ -54,12 +55,13 @@ func TestSignal_EndsAStartThatHasToWait(t *testing.T) {
 		synctest.Wait()
 		select {
 		case code := <-done:
-			t.Fatalf("ended with %d on SIGHUP", code)
+			t.Fatalf("the server exited with code %d on SIGHUP, want it to keep waiting", code)
 		default:
 		}
 		w.signals <- syscall.SIGINT
-		if code := <-done; code != 0 || !strings.Contains(w.err.String(), "stopped before it had started") {
-			t.Errorf("exit code %d: %s", code, w.err.String())
+		if code := <-done; code != 0 || !strings.Contains(w.err.String(), "stopped during startup") {
+			t.Errorf("after SIGINT, exit code = %d, want 0 and a log message about the interrupted "+
+				"startup; stderr: %s", code, w.err.String())
 		}
 	})
 }
@@ -74,7 +76,7 @@ func TestShutdown_ByAClientEndsTheServer(t *testing.T) {
 			w.node.cfg.OnShutdown() // must not block when called repeatedly
 		}
 		if code := <-done; code != 0 {
-			t.Errorf("exit code %d: %s", code, w.err.String())
+			t.Errorf("after SHUTDOWN, exit code = %d, want 0; stderr: %s", code, w.err.String())
 		}
 	})
 }
@@ -95,12 +97,12 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 		synctest.Wait()
 		select {
 		case code := <-done:
-			t.Fatalf("it ended with %d: %s", code, w.err.String())
+			t.Fatalf("the server exited with code %d before the second signal; stderr: %s", code, w.err.String())
 		default:
 		}
 		w.signals <- syscall.SIGINT
 		if code := <-done; code != 1 || !strings.Contains(w.err.String(), "second signal") {
-			t.Errorf("exit code %d: %s", code, w.err.String())
+			t.Errorf("exit code = %d, want 1 and an error about the second signal; stderr: %s", code, w.err.String())
 		}
 	})
 }
@@ -115,11 +117,11 @@ func TestStop_NodeThatDoesNotStopIsGivenUp(t *testing.T) {
 		done := w.start()
 		began := time.Now()
 		w.signals <- syscall.SIGTERM
-		if code := <-done; code != 1 || !strings.Contains(w.err.String(), "not stopped within 8s") {
-			t.Errorf("exit code %d: %s", code, w.err.String())
+		if code := <-done; code != 1 || !strings.Contains(w.err.String(), "did not finish within 8s") {
+			t.Errorf("exit code = %d, want 1 and a timeout error; stderr: %s", code, w.err.String())
 		}
 		if took := time.Since(began); took != 8*time.Second {
-			t.Errorf("it took %s", took)
+			t.Errorf("the shutdown took %s, want 8s", took)
 		}
 	})
 }
@@ -136,10 +138,10 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 		"unknown command": {[]string{"chek"}, nil, `unknown command "chek"`},
 		"variable":        {nil, func(w *world) { w.Environ = []string{"VEGA_FSYNCH=always"} }, "VEGA_FSYNC"},
 		"missing file":    {[]string{"--config=nowhere.toml"}, nil, "nowhere.toml"},
-		"no launch": {nil, func(w *world) {
+		"launch fails": {nil, func(w *world) {
 			w.Launch = func(vegadb.Config) (Node, error) { return nil, fmt.Errorf("two\nlines: %w", errBoom) }
 		}, "two; lines: boom"},
-		"no load":          {nil, func(w *world) { w.node.loaded <- errBoom }, "boom"},
+		"load fails":       {nil, func(w *world) { w.node.loaded <- errBoom }, "boom"},
 		"version argument": {[]string{"version", "x"}, nil, `"x"`},
 		"config argument":  {[]string{"config", "x"}, nil, `"x"`},
 		"config flag":      {[]string{"config", "--memory=1g"}, nil, "unknown flag --memory"},
@@ -151,7 +153,7 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 				tc.set(w)
 			}
 			if code := Run(&w.Env); code != 1 {
-				t.Errorf("exit code %d", code)
+				t.Errorf("Run() = %d, want 1", code)
 			}
 			wantOneLine(t, w, tc.want)
 		})
@@ -173,17 +175,18 @@ func TestSighup_ReloadsAndNeverEndsTheServer(t *testing.T) {
 		w.signals <- syscall.SIGHUP
 		synctest.Wait()
 		if !strings.Contains(w.err.String(), "level=ERROR") || !strings.Contains(w.err.String(), "boom") {
-			t.Errorf("a failed reload is not told: %s", w.err.String())
+			t.Errorf("the failed reload was not logged as an error: %s", w.err.String())
 		}
 		fail = false
 		w.signals <- syscall.SIGHUP
 		synctest.Wait()
-		if !strings.Contains(w.err.String(), "read again") || len(w.node.reloads) != 2 {
-			t.Errorf("%d reloads: %s", len(w.node.reloads), w.err.String())
+		if !strings.Contains(w.err.String(), "reloaded the files") || len(w.node.reloads) != 2 {
+			t.Errorf("got %d reloads, want 2 with the second logged as a success; stderr: %s",
+				len(w.node.reloads), w.err.String())
 		}
 		select {
 		case code := <-done:
-			t.Fatalf("it ended with %d", code)
+			t.Fatalf("the server exited with code %d on SIGHUP, want it to keep running", code)
 		default:
 		}
 		w.signals <- syscall.SIGTERM
@@ -199,7 +202,7 @@ func TestFatalError_EndsTheProcessWithItsReason(t *testing.T) {
 		synctest.Wait()
 		w.node.cfg.OnFatal(fmt.Errorf("fsync log/1: %w", errBoom))
 		if code := <-w.exits; code != 1 || !strings.Contains(w.err.String(), "fsync log/1: boom") {
-			t.Errorf("exit code %d: %s", code, w.err.String())
+			t.Errorf("exit code = %d, want 1 and the cause of the failure; stderr: %s", code, w.err.String())
 		}
 		w.signals <- syscall.SIGTERM
 		<-done
@@ -220,7 +223,7 @@ func TestLogLevel_FollowsConfigSet(t *testing.T) {
 		}
 		w.node.cfg.Logger.Debug("shown")
 		if text := w.err.String(); strings.Contains(text, "hidden") || !strings.Contains(text, "shown") {
-			t.Error(text)
+			t.Errorf("log = %q, want only the message written after the level was lowered", text)
 		}
 		w.signals <- syscall.SIGTERM
 		<-done
@@ -234,18 +237,19 @@ func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 		not    []string
 	}{
 		"default": {func(*config.Server) {}, []string{
-			"127.0.0.1:8342", "native protocol and RESP", "http://127.0.0.1:8343", "./vega-data", "on disk before its reply (fsync always)",
+			"127.0.0.1:8342", "native protocol and RESP", "http://127.0.0.1:8343", "./vega-data", "are acknowledged (fsync always)",
 			"vega-client set greeting hello\n", "redis-cli -p 8342 get greeting\n",
 		}, []string{"users", "TLS"}},
-		"in memory":     {func(c *config.Server) { c.InMemory, c.AdminAddr = true, "" }, []string{"lost when the server ends"}, []string{"vega-data", "fsync", "http"}},
+		"in memory":     {func(c *config.Server) { c.InMemory, c.AdminAddr = true, "" }, []string{"when the server exits"}, []string{"vega-data", "fsync", "http"}},
 		"guarded":       {func(c *config.Server) { c.UsersFile, c.TLSCert = "u.acl", "c" }, []string{"users    ops", "over TLS", "Ctrl-C"}, []string{"redis-cli"}},
 		"alone":         {func(*config.Server) {}, []string{"peers    127.0.0.1:8344; other nodes join with --join 127.0.0.1:8344\n", "with 1 key in 64 partitions"}, []string{"cluster status"}},
 		"with a secret": {func(c *config.Server) { c.ClusterSecretFile = "the.secret" }, []string{"other nodes join with --join 127.0.0.1:8344 and a copy of the.secret\n"}, nil},
 		"member": {func(c *config.Server) { c.Join = "10.0.0.1:8344" }, []string{
-			"peers    127.0.0.1:8344, of the cluster at 10.0.0.1:8344\n", "db1 is one of 4 nodes of the cluster.", "when 2 of the 3 replicas of its partition have it",
+			"peers    127.0.0.1:8344, joining the cluster at 10.0.0.1:8344\n",
+			"db1 is one of 4 nodes in the cluster.", "once 2 of the 3 replicas of its partition have it",
 			"vega-client cluster status\n", "redis-cli -p 8342 get greeting\n",
 		}, []string{"others join"}},
-		"open": {func(c *config.Server) { c.AllowNoAuth, c.Fsync = true, "everysec" }, []string{"allow-no-auth", "may lose that second"}, nil},
+		"open": {func(c *config.Server) { c.AllowNoAuth, c.Fsync = true, "everysec" }, []string{"allow-no-auth", "lose the last second"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := config.Default()
@@ -261,16 +265,16 @@ func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 			writeReady(&b, c, node, 1234*time.Microsecond)
 			for _, want := range tc.want {
 				if !strings.Contains(b.String(), want) {
-					t.Errorf("%q is missing in\n%s", want, b.String())
+					t.Errorf("the banner does not contain %q:\n%s", want, b.String())
 				}
 			}
 			for _, not := range tc.not {
 				if strings.Contains(b.String(), not) {
-					t.Errorf("%q is in\n%s", not, b.String())
+					t.Errorf("the banner unexpectedly contains %q:\n%s", not, b.String())
 				}
 			}
 			if lines := strings.Count(b.String(), "\n"); lines > 11 {
-				t.Errorf("%d lines are not a few:\n%s", lines, b.String())
+				t.Errorf("the banner has %d lines, want at most 11:\n%s", lines, b.String())
 			}
 		})
 	}
@@ -285,11 +289,11 @@ func TestJSONLogs_StandAlone(t *testing.T) {
 		w.signals <- syscall.SIGTERM
 		<-done
 		if w.out.String() != "" {
-			t.Errorf("standard output: %q", w.out.String())
+			t.Errorf("stdout = %q, want no output", w.out.String())
 		}
 		for _, line := range strings.Split(strings.TrimSpace(w.err.String()), "\n") {
 			if !strings.HasPrefix(line, "{") {
-				t.Errorf("not JSON: %s", line)
+				t.Errorf("stderr contains a line that is not JSON: %s", line)
 			}
 		}
 	})
@@ -304,12 +308,12 @@ func TestLoading_ShowsItsProgress(t *testing.T) {
 		time.Sleep(3 * terminalEvery)
 		synctest.Wait()
 		if !strings.Contains(w.err.String(), "\rloading snapshots [########......................]  25 %") {
-			t.Errorf("on a terminal: %q", w.err.String())
+			t.Errorf("terminal output = %q, want a progress bar at 25 percent", w.err.String())
 		}
 		w.node.loaded <- nil
 		synctest.Wait()
 		if !strings.HasSuffix(w.err.String(), " \r") {
-			t.Errorf("the line is left on the terminal: %q", w.err.String())
+			t.Errorf("terminal output = %q, want the progress line erased after loading", w.err.String())
 		}
 		w.signals <- syscall.SIGTERM
 		<-done
@@ -322,7 +326,7 @@ func TestLoading_ShowsItsProgress(t *testing.T) {
 		p.end()
 		p.end()
 		if text := b.String(); strings.Contains(text, "\r") || !strings.Contains(text, "what=snapshots percent=25") || !strings.Contains(text, "what=log\n") {
-			t.Errorf("elsewhere: %q", text)
+			t.Errorf("non-terminal output = %q, want plain log messages", text)
 		}
 	})
 }

@@ -120,8 +120,9 @@ func (v *volume) plan(c *vegadb.Config) error {
 		return err
 	}
 	if c.HasPeers() {
-		return fmt.Errorf("%s has Redis's data, and a node with a peer address never imports it by itself: "+
-			"to create a new cluster with this data, add --import %[1]s; otherwise move Redis's files away",
+		return fmt.Errorf("%s contains Redis data, which a node with a peer address never imports "+
+			"automatically: to create a new cluster with this data, add --import %[1]s; otherwise move "+
+			"Redis's files away",
 			v.snapshot())
 	}
 	c.Import = v.snapshot()
@@ -143,9 +144,9 @@ func (v *volume) compareWithFirstStart(c *vegadb.Config, files map[string]fs.Fil
 			return false, err
 		}
 		if used && !slices.Contains(recorded, sum) {
-			return false, fmt.Errorf("%s is new or has changed since VegaDB first started here, "+
-				"so it may have other data than %s: to keep VegaDB's data, move Redis's files out of %s; "+
-				"to import Redis's data instead, move VegaDB's files away", path, c.DataDir, v.dir)
+			return false, fmt.Errorf("%s is new or has changed since VegaDB first started here, so its "+
+				"data may differ from %s: to keep VegaDB's data, move Redis's files out of %s; to import "+
+				"Redis's data instead, move VegaDB's files away", path, c.DataDir, v.dir)
 		}
 		checksums = append(checksums, sum)
 	}
@@ -174,10 +175,10 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 	for path, info := range files {
 		isAppendOnly := rdb.HasAppendOnlyName(path) || info.Name() == v.names.AppendFile
 		if isAppendOnly && info.ModTime().Add(clockSlack).After(savedAt) {
-			return fmt.Errorf("the append-only file %s may have writes that are not in %s, "+
-				"and VegaDB imports only snapshots: start Redis again, stop its clients, "+
-				"wait two seconds, and run redis-cli SHUTDOWN SAVE; "+
-				"or move the append-only files away to do without them", path, v.snapshot())
+			return fmt.Errorf("the append-only file %s may have writes that are not in %s, and VegaDB "+
+				"imports only snapshots: start Redis again, stop its clients, wait two seconds, and run "+
+				"redis-cli SHUTDOWN SAVE; or move the append-only files away to ignore their writes",
+				path, v.snapshot())
 		}
 		if !isAppendOnly && files[v.snapshot()] == nil {
 			return fmt.Errorf("%s looks like Redis's data, but there is no %s: "+

@@ -184,7 +184,7 @@ func TestVolume_NeverStartsEmptyOrStaleBesideDataOfRedis(t *testing.T) {
 		{"journal", "--appendfilename journal", 1, true, "may have writes"},
 		{"logs/a.aof.1.base.rdb", "--appenddirname logs", 1, false, "may have writes"},
 		{"other.rdb", "", 0, false, "add --dbfilename other.rdb"},
-		{"temp-7.rdb", "--peer-addr 127.0.0.1:0 --allow-no-auth", 0, true, "never imports it by itself"},
+		{"temp-7.rdb", "--peer-addr 127.0.0.1:0 --allow-no-auth", 0, true, "never imports automatically"},
 		{"temp-7.rdb", "--peer-addr 127.0.0.1:0 --allow-no-auth --import DIR/dump.rdb", 0, true, "exit 0, reply old"},
 		{"notes.txt", "", 0, false, "not a VegaDB data directory"},
 		{"redis.log", "--hz 10", 0, false, "exit 0"},

@@ -105,7 +105,8 @@ func TestCommit_ReportsOnlyWhatIsCertain(t *testing.T) {
 	}{
 		{"all vote yes, and none applies FINISH", answers{"finish 1 5.1 true": nil, "finish 2 5.1 true": nil},
 			"<nil>", "finish 2 5.1 true"},
-		{"a no needs no abort to count", answers{"prepare 2": {Verdict: txn.Conflict}, "finish 1 5.1 false": nil},
+		{"a no vote is final without an applied abort",
+			answers{"prepare 2": {Verdict: txn.Conflict}, "finish 1 5.1 false": nil},
 			ErrConflict.Error(), "finish 1 5.1 false"},
 		{"a vote is missing", answers{"prepare 2": nil, "finish 2 5.1 false": nil},
 			(&UnavailableError{2}).Error(), "finish 2 5.1 false"},
@@ -113,13 +114,14 @@ func TestCommit_ReportsOnlyWhatIsCertain(t *testing.T) {
 			ErrUnknownOutcome.Error(), "finish 1 5.1 false"},
 		{"a successor has fenced a participant", answers{"prepare 2": {Verdict: txn.Stale}},
 			ErrUnknownOutcome.Error(), "prepare 1"},
-		{"partition 0 does not answer its FENCE", answers{"fence 0": nil},
+		{"partition 0 does not reply to FENCE", answers{"fence 0": nil},
 			(&UnavailableError{0}).Error(), "fence 0"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := start(t, c.answers)
 			if err := l.commit(1, 2); fmt.Sprint(err) != c.want || !l.hasSent(c.sent) {
-				t.Errorf("%s: %v, after %q", c.name, err, l.log)
+				t.Errorf("%s: Commit() = %v after sending %q, want %s after sending %q",
+					c.name, err, l.log, c.want, c.sent)
 			}
 		})
 	}
@@ -129,12 +131,12 @@ func TestRun_WritesNothingInAClusterWithoutTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := start(t, nil)
 		if l.hasSent("fence 0") {
-			t.Fatal("it has sent a FENCE")
+			t.Fatal("the coordinator sent FENCE before partition 0 had seen an epoch")
 		}
 		l.seen.Store(true)
 		l.Changed()
 		if !l.hasSent("fence 2") {
-			t.Fatal("it has not begun the recovery")
+			t.Fatal("the coordinator did not send FENCE after partition 0 had seen an epoch")
 		}
 	})
 }
@@ -151,13 +153,14 @@ func TestRecovery_BlocksOnlyThePartitionsOfAnUndecidedBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, waits := errors.AsType[*UnavailableError](l.commit(1, 2)); !waits || l.hasSent("prepare 1") {
-			t.Fatalf("a batch has not waited for the recovery: %q", l.log)
+			t.Fatalf("a batch on partition 1 did not wait for recovery; sent %q", l.log)
 		}
 		l.mu.Lock()
 		l.answers["fence 3"] = pending
 		l.mu.Unlock()
 		if err := l.commit(1, 2); err != nil || !l.hasSent("finish 1 4.9 true") || !l.hasSent("finish 3 4.9 true") {
-			t.Fatalf("%v, after %q", err, l.log)
+			t.Fatalf("Commit() = %v after sending %q, want nil and batch 4.9 committed in "+
+				"partitions 1 and 3", err, l.log)
 		}
 		l.term.Store(0)
 		if err := l.commit(1, 2); !errors.Is(err, ErrNotCoordinator) {

@@ -33,12 +33,12 @@ var (
 	// ErrNotCoordinator means that this node does not lead partition 0.
 	ErrNotCoordinator = errors.New("this node is not the coordinator")
 	// ErrConflict means that a partition voted no, usually because a key has changed.
-	ErrConflict = errors.New("a partition has refused the batch")
+	ErrConflict = errors.New("a partition rejected the transaction batch")
 	// ErrMoved means that a split has moved some of the batch's slots to another partition.
-	ErrMoved = errors.New("a partition of the batch has been split")
+	ErrMoved = errors.New("a partition in the transaction batch has been split")
 	// ErrUnknownOutcome means that the batch may still take effect. The next coordinator will
 	// decide.
-	ErrUnknownOutcome = errors.New("the outcome of the batch is unknown")
+	ErrUnknownOutcome = errors.New("the outcome of the transaction batch is unknown")
 )
 
 // UnavailableError means that a partition did not respond in time. The batch has not taken effect
@@ -46,7 +46,7 @@ var (
 type UnavailableError struct{ Partition int }
 
 func (e *UnavailableError) Error() string {
-	return fmt.Sprintf("partition %d does not answer, so nothing was written: it may have no majority", e.Partition)
+	return fmt.Sprintf("partition %d is not responding, so nothing was written: it may have no majority", e.Partition)
 }
 
 // Stats counts transaction batches by outcome since the node started.

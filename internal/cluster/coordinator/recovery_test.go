@@ -19,12 +19,12 @@ func TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged(t *testing.T) {
 		want    outcome
 	}{
 		{"all have voted yes", []*txn.Answer{prepared, prepared}, committed},
-		{"one has finished it and gone on", []*txn.Answer{prepared, finished, nil}, committed},
+		{"one has committed it and moved on", []*txn.Answer{prepared, finished, nil}, committed},
 		{"one has not voted yes", []*txn.Answer{prepared, nil, unprepared}, aborted},
-		{"one is silent", []*txn.Answer{prepared, nil}, undecided},
+		{"one has not replied", []*txn.Answer{prepared, nil}, undecided},
 	} {
 		if got := decide(id, c.answers); got != c.want {
-			t.Errorf("%s: the outcome is %d, want %d", c.name, got, c.want)
+			t.Errorf("%s: decide() = %d, want %d", c.name, got, c.want)
 		}
 	}
 }
@@ -47,7 +47,7 @@ func TestRun_UnlocksOnlyABatchWhoseConfirmedFinishWasLost(t *testing.T) {
 		l.elections.Add(1)
 		l.Changed()
 		if !l.hasSent("finish 1 5.1 false") || l.hasSent("finish 2 5.1 false") {
-			t.Errorf("the coordinator has sent %q, want an abort only for partition 1", l.log)
+			t.Errorf("the coordinator sent %q, want an abort only for partition 1", l.log)
 		}
 	})
 }

@@ -56,7 +56,7 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 		var got [3]int64
 		got[0], got[1], got[2] = b.Window(0, 1).Within(first, at, last)
 		if want := [3]int64{all, upper, crossing}; got != want {
-			t.Fatalf("all, upper and crossing requests: %v, want %v", got, want)
+			t.Fatalf("Within() = %v, want %v (all, upper, across)", got, want)
 		}
 	})
 }
@@ -84,10 +84,11 @@ func TestBorders_EstimateManyRequestsFromFewWhateverTheirRhythm(t *testing.T) {
 	}
 	all, _, crossing := b.Window(0, 1).Within(0, 8192, ring.Slots-1)
 	if all < requests-2*meanSkip || all > requests || crossing < all*23/100 || crossing > all*27/100 {
-		t.Errorf("%d requests, %d of them cross", all, crossing)
+		t.Errorf("estimated %d requests with %d crossing, want about 1000000 with 23 to 27 percent crossing",
+			all, crossing)
 	}
 	if samples > requests/50 {
-		t.Errorf("%d samples", samples)
+		t.Errorf("took %d samples, want at most %d", samples, requests/50)
 	}
 }
 
@@ -105,12 +106,13 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 		recent := requests(tc.now, 1)
 		whole := requests(tc.now, Minute)
 		if recent != tc.recent || whole != tc.whole {
-			t.Errorf("at %v: %d recent requests, %d in the minute", tc.now, recent, whole)
+			t.Errorf("at %v: got %d recent requests and %d in the last minute, want %d and %d",
+				tc.now, recent, whole, tc.recent, tc.whole)
 		}
 	}
 	b.Note(70*time.Second, new(Sampler), spanOf(1), 5) // overwrites the first period in the ring buffer
 	if got := requests(70*time.Second, Minute); got != 5 {
-		t.Errorf("%d requests, want 5", got)
+		t.Errorf("got %d requests in the last minute, want 5", got)
 	}
 }
 
@@ -121,12 +123,12 @@ func TestBorders_RequestsFromBeforeASplitDoNotCrossWithinItsHalves(t *testing.T)
 	b.Note(0, new(Sampler), spanOf(100), 1)
 	w := b.Window(0, Minute)
 	if all, _, crossing := w.Within(0, half, ring.Slots-1); all != 2 || crossing != 1 {
-		t.Errorf("before the split, %d of %d requests cross", crossing, all)
+		t.Errorf("before the split, %d of %d requests cross, want 1 of 2", crossing, all)
 	}
 	if all, _, crossing := w.Within(0, half/2, half-1); all != 1 || crossing != 0 {
-		t.Errorf("in the lower half, %d of %d requests cross", crossing, all)
+		t.Errorf("in the lower half, %d of %d requests cross, want 0 of 1", crossing, all)
 	}
 	if all, _, crossing := w.Within(half, half+half/2, ring.Slots-1); all != 0 || crossing != 0 {
-		t.Errorf("in the upper half, %d of %d requests cross", crossing, all)
+		t.Errorf("in the upper half, %d of %d requests cross, want 0 of 0", crossing, all)
 	}
 }

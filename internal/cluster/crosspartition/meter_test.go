@@ -31,7 +31,8 @@ func TestPolicy_ChangesOnlyAfterItsTime(t *testing.T) {
 		for period := 1; period <= step.periods; period++ {
 			together = p.Observe(together, step.across, step.within)
 			if last := period == step.periods; (last && together != step.want) || (!last && together != before) {
-				t.Fatalf("step %d, period %d: together is %v", i, period, together)
+				t.Fatalf("step %d, period %d: Observe() = %v, want %v until the last period and then %v",
+					i, period, together, before, step.want)
 			}
 		}
 	}
@@ -53,7 +54,8 @@ func TestDescribe_SuggestsAHashTag(t *testing.T) {
 	} {
 		got := Describe("MSET", strings.Fields(c.keys))
 		if strings.Join(got.Keys, " ") != c.patterns || strings.Join(got.Tagged, " ") != c.tagged {
-			t.Errorf("%.60q: %q and %q, want %q and %q", c.keys, got.Keys, got.Tagged, c.patterns, c.tagged)
+			t.Errorf("Describe(%.60q) returned patterns %q and tagged patterns %q, want %q and %q",
+				c.keys, got.Keys, got.Tagged, c.patterns, c.tagged)
 		}
 	}
 }
@@ -70,19 +72,20 @@ func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 		}
 	}
 	if n := len(m.periods[0].tracked); n > maxTracked {
-		t.Errorf("%d kinds are in memory", n)
+		t.Errorf("tracking %d kinds, want at most %d", n, maxTracked)
 	}
 	if top := m.Top(); len(top) != MaxListed || top[0].Request != "frequent" || top[0].Writes != 500 {
-		t.Errorf("top: %v", top)
+		t.Errorf("Top() = %v, want a full list that starts with 500 writes of kind frequent", top)
 	}
 	totals := stats.TransactionCounts{Across: 10}
 	if present, all := m.Recent(totals, 0), m.Recent(totals, Minute); present.Across != 3 || all.Across != 10 {
-		t.Errorf("%d writes in this period, %d in the last minute", present.Across, all.Across)
+		t.Errorf("Recent() = %d for this period and %d for the last minute, want 3 and 10",
+			present.Across, all.Across)
 	}
 	for range Minute + 1 {
 		m.EndPeriod(totals)
 	}
 	if top, recent := m.Top(), m.Recent(totals, Minute); len(top) > 0 || recent.Across > 0 {
-		t.Errorf("after a minute: %v, %v", top, recent)
+		t.Errorf("after an idle minute, Top() = %v and Recent() = %v, want both empty", top, recent)
 	}
 }

@@ -43,7 +43,7 @@ func (w *Writer) String(s string) {
 type Reader struct{ varint.Reader }
 
 // ErrCorrupt is returned by Reader.Err for a malformed body. It is shared and must not be modified.
-var ErrDamaged = wire.NewError(wire.Internal, "a message between nodes is damaged")
+var ErrDamaged = wire.NewError(wire.Internal, "a message between nodes is corrupt")
 
 // NewReader returns a Reader for body. Slices returned by the Reader alias body.
 func NewReader(body []byte) *Reader { return &Reader{varint.Reader{Unread: body}} }

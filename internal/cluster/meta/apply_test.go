@@ -15,11 +15,11 @@ func TestApply_LoneNodeHasEverything(t *testing.T) {
 	for g := range uint64(5) {
 		pl := s.Group(g)
 		if !pl.Converged() || len(pl.Actual) != 1 || pl.Actual[0] != (Replica{nodeID(0), 1, Voter}) || pl.NextID != 2 {
-			t.Fatalf("group %d: %+v", g, pl)
+			t.Fatalf("group %d = %+v, want replica 1 on node 0 as its only voter and NextID 2", g, pl)
 		}
 	}
 	if s.Group(5) != nil || s.Member(nodeID(1)) != nil || s.Member(nodeID(0)).State != Active {
-		t.Fatal("groups or members that are not there")
+		t.Fatal("the initial state has an extra group or member, or node 0 is not active")
 	}
 }
 
@@ -27,16 +27,16 @@ func TestJoin_AddsAMember(t *testing.T) {
 	m := boot(4, 3)
 	m.join(t, 1)
 	if got := m.Member(nodeID(1)); got == nil || got.State != Active || got.JoinedMs != m.TimestampMs || got.Addr != describe(1).Addr {
-		t.Fatalf("joined as %+v", got)
+		t.Fatalf("after Join, member = %+v, want it active with its address and the join time", got)
 	}
 	if got := m.Meta.Target[1]; got != (Replica{nodeID(1), 2, Learner}) || m.Meta.NextID != 3 || m.Meta.Converged() {
-		t.Fatalf("replica of the meta group: %+v", m.Meta)
+		t.Fatalf("after Join, meta group placement = %+v, want learner 2 in the target only and NextID 3", m.Meta)
 	}
 
 	epoch := m.Epoch
 	m.join(t, 1)
 	if m.Epoch != epoch || len(m.Members) != 2 || m.Meta.NextID != 3 {
-		t.Fatal("joining twice is not the same as joining once")
+		t.Fatal("a second Join changed the state, want no effect")
 	}
 
 	again := describe(1)
@@ -44,7 +44,7 @@ func TestJoin_AddsAMember(t *testing.T) {
 	again.Version = "1.1.0"
 	m.must(t, &Join{Cluster: testCluster, Partitions: 4, Node: again})
 	if got := m.Member(nodeID(1)); got.Version != "1.1.0" || got.Boot != 77 {
-		t.Fatalf("a node that starts anew: %+v", got)
+		t.Fatalf("after rejoining, member = %+v, want version 1.1.0 and boot 77", got)
 	}
 }
 
@@ -59,10 +59,10 @@ func TestJoin_IsRefused(t *testing.T) {
 	m.refused(t, WrongCluster, with(func(j *Join) { j.Cluster[5]++ }))
 	m.refused(t, WrongCluster, with(func(j *Join) { j.Partitions = 5 }))
 	if text := m.refused(t, Conflict, with(func(j *Join) { j.Node.PeerAddr = describe(1).PeerAddr })); !strings.Contains(text, "peer address "+describe(1).PeerAddr) {
-		t.Errorf("two nodes with one peer address: %s", text)
+		t.Errorf("Join with a duplicate peer address = %s, want the address in the message", text)
 	}
 	if text := m.refused(t, Conflict, with(func(j *Join) { j.Node.Addr = describe(1).Addr })); !strings.Contains(text, "client address "+describe(1).Addr) {
-		t.Errorf("two nodes with one client address: %s", text)
+		t.Errorf("Join with a duplicate client address = %s, want the address in the message", text)
 	}
 	m.refused(t, Conflict, with(func(j *Join) { j.Node.ID = nodeID(1) })) // a copied data directory
 	for _, bad := range []string{"", "host", "host:0", "host:99999", ":7000", "a:b:7000", "[::1:7000", "[1.2.3.4]:7000", "h\n:7000", strings.Repeat("h", 300) + ":7000"} {
@@ -74,7 +74,7 @@ func TestJoin_IsRefused(t *testing.T) {
 	for _, good := range []string{"db1.example:7000", "10.0.0.1:1", "[::1]:65535", "[fe80::1]:7000"} {
 		m.must(t, with(func(j *Join) { j.Node.PeerAddr, j.Node.Boot = good, m.Index }))
 		if m.Member(nodeID(2)).PeerAddr != good {
-			t.Fatalf("%s was not taken", good)
+			t.Fatalf("Join did not store the valid peer address %s", good)
 		}
 		m.must(t, &MarkDown{nodeID(2), m.Member(nodeID(2)).Boot})
 	}
@@ -90,15 +90,15 @@ func TestApply_MarkingDownMeansOneRunOfANode(t *testing.T) {
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
 	since := m.Member(nodeID(1)).DownSinceMs
 	if since != m.TimestampMs {
-		t.Fatalf("down since %d, marked at %d", since, m.TimestampMs)
+		t.Fatalf("DownSinceMs = %d, want the time of MarkDown, %d", since, m.TimestampMs)
 	}
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
 	if m.Member(nodeID(1)).DownSinceMs != since {
-		t.Fatal("marking it down again moved the time")
+		t.Fatal("a second MarkDown changed DownSinceMs, want it unchanged")
 	}
 	m.must(t, &MarkUp{nodeID(1), describe(1).Boot})
 	if !m.Member(nodeID(1)).Up() {
-		t.Fatal("it is not up")
+		t.Fatal("after MarkUp, Up() = false, want true")
 	}
 	again := describe(1)
 	again.Boot++
@@ -118,21 +118,22 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	since := m.TimestampMs
 	m.must(t, &Drain{nodeID(0)})
 	if got := m.Member(nodeID(0)); got.StateMs != since || m.TimestampMs == since {
-		t.Fatalf("drained at %d, again at %d: %+v", since, m.TimestampMs, got)
+		t.Fatalf("after Drain at %d and again at %d, member = %+v, want StateMs to be the first time",
+			since, m.TimestampMs, got)
 	}
 	m.refused(t, NotNow, &Drain{nodeID(1)})
 	m.refused(t, NotNow, &Forget{nodeID(0)})
 	m.must(t, &Undrain{nodeID(0)})
 	m.must(t, &Remove{Node: nodeID(1)})
 	if got := m.Member(nodeID(1)).State; got != Leaving {
-		t.Fatalf("a node to be removed is %v", got)
+		t.Fatalf("after Remove, state = %v, want leaving", got)
 	}
 	m.must(t, &Undrain{nodeID(1)})
 	m.must(t, &Remove{Node: nodeID(1)})
 	m.must(t, &Forget{nodeID(1)})
 	m.must(t, &Forget{nodeID(1)})
 	if m.Member(nodeID(1)) != nil || !m.Tombstoned(nodeID(1)) || len(m.Meta.Target) != 1 {
-		t.Fatal("it is not gone")
+		t.Fatal("after Forget, the node is still a member or has no tombstone")
 	}
 	for _, op := range []Op{&Join{Cluster: testCluster, Node: describe(1)}, &UpdateMember{describe(1)}, &Drain{nodeID(1)}, &Undrain{nodeID(1)}} {
 		m.refused(t, RemovedNode, op)
@@ -150,7 +151,7 @@ func TestApply_RemovingByForceIsForTheDead(t *testing.T) {
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
 	m.must(t, &Remove{Node: nodeID(1), Force: true})
 	if got := m.Member(nodeID(1)); got.State != Removed || !m.Tombstoned(nodeID(1)) {
-		t.Fatalf("removed by force: %+v", got)
+		t.Fatalf("after a forced Remove, member = %+v, want it removed and tombstoned", got)
 	}
 	m.refused(t, RemovedNode, &Join{Cluster: testCluster, Node: describe(1)})
 	m.refused(t, RemovedNode, &Undrain{nodeID(1)})
@@ -266,18 +267,18 @@ func TestApply_RequestTakesEffectOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, known := m.Lookup(id); known {
-		t.Fatal("known before it was applied")
+		t.Fatal("Lookup() found the request before it was applied")
 	}
 	m.apply(t, command)
 	m.must(t, &SetSetting{"a", "2"})
 	m.apply(t, command)
 	if r, known := m.Lookup(id); !known || r.Code != OK || m.Setting("a") != "2" {
-		t.Fatalf("repeated, it took effect again: a = %q", m.Setting("a"))
+		t.Fatalf(`after a retry, a = %q, want "2": the command must not be applied twice`, m.Setting("a"))
 	}
 	bad := m.requestID()
 	command, _ = EncodeCommand(bad, &SetReplicas{0})
 	if first, second := m.apply(t, command), m.apply(t, command); first != second || first.Code != Invalid {
-		t.Fatalf("%+v, then %+v", first, second)
+		t.Fatalf("an invalid command returned %+v and then %+v, want the same Invalid result twice", first, second)
 	}
 	// A request is discarded after exactly maxRecent later ones, so that all replicas discard it at
 	// the same command.
@@ -287,10 +288,10 @@ func TestApply_RequestTakesEffectOnce(t *testing.T) {
 		}
 	}
 	if _, known := m.Lookup(id); known {
-		t.Fatal("the oldest is still known")
+		t.Fatal("Lookup() found the oldest request, want it discarded")
 	}
 	if _, known := m.Lookup(bad); !known {
-		t.Fatal("the oldest but one is not known any more")
+		t.Fatal("Lookup() did not find a request that is among the last maxRecent")
 	}
 	for range 3 * maxRecent {
 		if _, err := m.Apply(m.Index+1, m.TimestampMs, mustEncode(m.requestID(), &Resume{})); err != nil {
@@ -298,11 +299,11 @@ func TestApply_RequestTakesEffectOnce(t *testing.T) {
 		}
 	}
 	if len(m.recent) > 2*maxRecent {
-		t.Fatalf("%d requests are kept", len(m.recent))
+		t.Fatalf("retained %d requests, want at most %d", len(m.recent), 2*maxRecent)
 	}
 	restored, err := Decode(m.Encode())
 	if err != nil || string(restored.Encode()) != string(m.Encode()) {
-		t.Fatalf("a restored state differs (%v)", err)
+		t.Fatalf("the state changed in an Encode/Decode round trip (error: %v)", err)
 	}
 }
 
@@ -338,11 +339,11 @@ func TestApply_WhatIsNotUnderstoodHaltsAndChangesNothing(t *testing.T) {
 			t.Errorf("%s: Apply() = %v, want ErrNotUnderstood", name, err)
 		}
 		if string(m.Encode()) != before {
-			t.Errorf("%s: it changed the state", name)
+			t.Errorf("%s: Apply() changed the state, want it unchanged", name)
 		}
 	}
 	if _, err := m.Apply(m.Index, m.TimestampMs, mustEncode(m.requestID(), &Pause{})); err == nil {
-		t.Error("an index was applied twice")
+		t.Error("Apply() accepted the same index twice, want an error")
 	}
 }
 
@@ -355,6 +356,6 @@ func TestApply_LogsTimeNeverGoesBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m.TimestampMs != 5000 {
-		t.Fatalf("log time %d", m.TimestampMs)
+		t.Fatalf("TimestampMs = %d, want 5000", m.TimestampMs)
 	}
 }

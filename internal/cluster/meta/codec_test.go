@@ -47,10 +47,10 @@ func TestCodec_StateSurvivesItsEncoding(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !reflect.DeepEqual(got, m.State) {
-		t.Fatalf("decoded %+v\nencoded %+v", got, m.State)
+		t.Fatalf("Decode(Encode()) = %+v\nwant %+v", got, m.State)
 	}
 	if !bytes.Equal(got.Encode(), m.Clone().Encode()) {
-		t.Fatal("equal states encode differently")
+		t.Fatal("equal states have different encodings, want identical bytes")
 	}
 }
 
@@ -82,11 +82,11 @@ func TestCodec_DamagedStatesAreRefused(t *testing.T) {
 	encoded := busy(t).Encode()
 	for n := range encoded {
 		if _, err := Decode(encoded[:n]); err == nil {
-			t.Fatalf("the first %d of %d bytes were accepted", n, len(encoded))
+			t.Fatalf("Decode() accepted the first %d of %d bytes, want an error", n, len(encoded))
 		}
 	}
 	if _, err := Decode(append(encoded, 0)); err == nil {
-		t.Fatal("a byte more was accepted")
+		t.Fatal("Decode() accepted a trailing byte, want an error")
 	}
 	for _, change := range [][2]string{
 		{`"Version":1`, `"Version":2`},
@@ -101,7 +101,7 @@ func TestCodec_DamagedStatesAreRefused(t *testing.T) {
 		{`"Partition":0`, `"Partition":-1`},
 	} {
 		if _, err := Decode([]byte(strings.Replace(string(encoded), change[0], change[1], 1))); err == nil {
-			t.Errorf("%s was accepted in place of %s", change[1], change[0])
+			t.Errorf("Decode() accepted %s in place of %s, want an error", change[1], change[0])
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestCodec_BytesThatAreNotTextDoNotMakeReplicasDiffer(t *testing.T) {
 	m.must(t, &SetSetting{"a", "\xff"})
 	(&SetLibraries{Libraries: []Library{{Name: "\xff"}}}).ApplyAlone(m.State, RequestID{9})
 	if got, err := Decode(m.Encode()); err != nil || !reflect.DeepEqual(got, m.State) {
-		t.Fatalf("decoded %+v, %v\nencoded %+v", got, err, m.State)
+		t.Fatalf("Decode(Encode()) = %+v, %v\nwant %+v", got, err, m.State)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestCodec_EveryOpHasACommand(t *testing.T) {
 	} {
 		op := newOps()[kind]
 		if op == nil || OpName(op) != kind {
-			t.Fatalf("%s is %v", kind, op)
+			t.Fatalf("newOps()[%s] = %v, want an op with that name", kind, op)
 		}
 		id := RequestID{1}
 		gotID, got, err := DecodeCommand(mustEncode(id, op))
@@ -143,7 +143,7 @@ func within(t *testing.T, ceiling uint64, fn func()) {
 	fn()
 	runtime.ReadMemStats(&after)
 	if got := after.TotalAlloc - before.TotalAlloc; got > ceiling {
-		t.Fatalf("allocated %d bytes, the ceiling is %d", got, ceiling)
+		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
 	}
 }
 
@@ -159,7 +159,7 @@ func FuzzDecodeState(f *testing.F) {
 				return
 			}
 			if again, err := Decode(s.Encode()); err != nil || !bytes.Equal(again.Encode(), s.Encode()) {
-				t.Fatalf("accepted, but does not survive its encoding: %v", err)
+				t.Fatalf("a decoded state does not survive another Encode/Decode round trip: %v", err)
 			}
 		})
 	})
@@ -184,16 +184,16 @@ func FuzzApply(f *testing.F) {
 		ra, ea := a.Apply(1000, 1, command)
 		rb, eb := b.Apply(1000, 1, command)
 		if ra != rb || (ea == nil) != (eb == nil) || !bytes.Equal(a.Encode(), b.Encode()) {
-			t.Fatal("two replicas differ after the same command")
+			t.Fatal("two replicas diverged after applying the same command")
 		}
 		if ea != nil && !bytes.Equal(a.Encode(), start) {
-			t.Fatal("not understood, but it changed something")
+			t.Fatal("Apply() returned an error but changed the state")
 		}
 		if err := a.check(); err != nil {
 			t.Fatal(err)
 		}
 		if restored, err := Decode(a.Encode()); err != nil || !reflect.DeepEqual(restored.Encode(), a.Encode()) {
-			t.Fatalf("cannot be restored: %v", err)
+			t.Fatalf("the state does not survive an Encode/Decode round trip: %v", err)
 		}
 	})
 }
@@ -241,7 +241,7 @@ func TestCodec_RandomCommandsKeepTheStateInOrder(t *testing.T) {
 			}
 			m.do(t, op)
 			if next != nil && next.NextID < nextID {
-				t.Fatalf("%s: NextID went from %d to %d", OpName(op), nextID, next.NextID)
+				t.Fatalf("%s: NextID decreased from %d to %d", OpName(op), nextID, next.NextID)
 			}
 			for _, id := range m.Tombstones {
 				gone[id.String()] = true
@@ -249,13 +249,13 @@ func TestCodec_RandomCommandsKeepTheStateInOrder(t *testing.T) {
 			for id := range gone {
 				for i := range m.Members {
 					if got := &m.Members[i]; got.ID.String() == id && got.State != Removed {
-						t.Fatalf("%s: the node %s is back", OpName(op), id)
+						t.Fatalf("%s: the removed node %s is a member again", OpName(op), id)
 					}
 				}
 			}
 		}
 		if restored, err := Decode(m.Encode()); err != nil || !bytes.Equal(restored.Encode(), m.Encode()) {
-			t.Fatalf("cannot be restored: %v", err)
+			t.Fatalf("the state does not survive an Encode/Decode round trip: %v", err)
 		}
 	})
 }

@@ -32,7 +32,7 @@ func (s *State) Encode() []byte {
 }
 
 // ErrBadState is wrapped by the errors that Decode returns for invalid input.
-var ErrBadState = errors.New("not a state of the meta group")
+var ErrBadState = errors.New("invalid meta group state")
 
 // Decode is the inverse of Encode. It returns an error if the input has unknown fields or violates
 // a limit or an invariant.
@@ -43,7 +43,7 @@ func Decode(b []byte) (*State, error) {
 	// A newer format may contain unknown fields that make decoding fail. Check the version first,
 	// so that the error names the real cause.
 	if e.Version > StateVersion || (err == nil && e.Version != StateVersion) {
-		return nil, fmt.Errorf("state of the meta group: %w: its version is %d, this program knows %d",
+		return nil, fmt.Errorf("meta group state: %w: its version is %d, but this program supports only %d",
 			ErrNotUnderstood, e.Version, StateVersion)
 	}
 	if err == nil {
@@ -60,14 +60,14 @@ func Decode(b []byte) (*State, error) {
 func (s *State) check() error {
 	switch {
 	case s.Replicas < 1 || s.Replicas > MaxReplicas:
-		return fmt.Errorf("the desired number of replicas is %d", s.Replicas)
+		return fmt.Errorf("the desired number of replicas, %d, is out of range", s.Replicas)
 	case len(s.Members) > MaxMembers, len(s.Placements) > MaxPartitions, len(s.Settings) > maxSettings,
 		len(s.Tombstones) > maxTombstones+MaxMembers, len(s.UsersDoc) > maxUsersBytes:
 		return errors.New("it has too many members, partitions, settings, tombstones or users")
 	case len(s.Members) == 0 || s.initialPartitions() == 0:
-		return errors.New("it has no member or no partition")
+		return errors.New("it has no members or no partitions")
 	case !slices.IsSortedFunc(s.Tombstones, ring.NodeID.Compare):
-		return errors.New("the tombstones are not in order")
+		return errors.New("the tombstones are not sorted")
 	}
 	return cmp.Or(s.checkMembers(), s.checkSettings(), s.checkGroups(), s.checkSplits())
 }
@@ -78,11 +78,11 @@ func (s *State) checkMembers() error {
 			len(m.SentinelAddr))
 		switch {
 		case i > 0 && s.Members[i-1].ID.Compare(m.ID) >= 0:
-			return errors.New("the members are not in order")
+			return errors.New("the members are not sorted")
 		case longestAddress > maxAddress, len(m.Name) > maxName, len(m.Zone) > maxZone, len(m.Version) > maxVersion:
-			return fmt.Errorf("the description of the node %v is too long", m.ID)
+			return fmt.Errorf("the description of node %v is too long", m.ID)
 		case s.Tombstoned(m.ID) != (m.State == Removed):
-			return fmt.Errorf("the node %v is %v, and its tombstone says otherwise", m.ID, m.State)
+			return fmt.Errorf("node %v is %v, which is inconsistent with the tombstones", m.ID, m.State)
 		}
 	}
 	return nil
@@ -95,7 +95,7 @@ func (s *State) checkSettings() error {
 		case len(set.Key) > maxSettingKey, len(set.Value) > maxSettingValue:
 			return errors.New("a setting is too long")
 		case i > 0 && s.Settings[i-1].Key >= set.Key:
-			return errors.New("the settings are not in order")
+			return errors.New("the settings are not sorted")
 		}
 	}
 	if s.Libraries != nil {
@@ -125,14 +125,14 @@ func (p *Placement) checkReplicas(list []Replica) error {
 		return nil
 	}
 	if len(votersOf(list)) == 0 || len(list) > MaxMembers {
-		return errors.New("no voter, or too many replicas")
+		return errors.New("no voters, or too many replicas")
 	}
 	for i, r := range list {
 		if r.ID == 0 || r.ID >= p.NextID {
-			return fmt.Errorf("a replica has the id %d, but the next new id is %d", r.ID, p.NextID)
+			return fmt.Errorf("a replica has ID %d, but the next unused ID is %d", r.ID, p.NextID)
 		}
 		if hasID(list[:i], r.ID) {
-			return fmt.Errorf("two replicas have the id %d", r.ID)
+			return fmt.Errorf("duplicate replica ID %d", r.ID)
 		}
 	}
 	return nil

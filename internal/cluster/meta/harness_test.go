@@ -72,16 +72,17 @@ func (m *machine) apply(t tb, command []byte) Result {
 	visible := visiblePart(m.State)
 	r, err := m.Apply(m.Index+1, m.TimestampMs+1000, command)
 	if err != nil {
-		t.Fatalf("apply %s: %v", command, err)
+		t.Fatalf("Apply(%s) failed: %v", command, err)
 	}
 	if err := m.check(); err != nil {
-		t.Fatalf("after %s: %v", command, err)
+		t.Fatalf("after %s, the state is invalid: %v", command, err)
 	}
 	if changed := visiblePart(m.State) != visible; changed != (m.Epoch != before.Epoch) {
-		t.Fatalf("after %s: changed: %v, epoch %d → %d", command, changed, before.Epoch, m.Epoch)
+		t.Fatalf("after %s: state changed = %v but the epoch went from %d to %d, want it to advance "+
+			"exactly when the state changes", command, changed, before.Epoch, m.Epoch)
 	}
 	if visiblePart(before) != visible {
-		t.Fatalf("%s changed a clone taken before it", command)
+		t.Fatalf("%s modified a clone that was made before it was applied", command)
 	}
 	return r
 }
@@ -117,10 +118,10 @@ func (m *machine) refused(t tb, code Code, op Op) (text string) {
 	before := visiblePart(m.State)
 	r := m.do(t, op)
 	if r.Code != code || r.Text == "" {
-		t.Fatalf("%s: %v (%q), want %v", OpName(op), r.Code, r.Text, code)
+		t.Fatalf("Apply(%s) = %v (%q), want %v with an explanation", OpName(op), r.Code, r.Text, code)
 	}
 	if visiblePart(m.State) != before {
-		t.Fatalf("%s was refused and changed something", OpName(op))
+		t.Fatalf("%s was rejected but changed the state", OpName(op))
 	}
 	return r.Text
 }

@@ -28,7 +28,8 @@ type SetLibraries struct {
 
 func (c *SetLibraries) apply(s *State) (bool, Result) {
 	if c.Replayed != s.Standby() {
-		return refuse(Invalid, "a standby takes the function libraries of its source, and no other cluster does")
+		return refuse(Invalid, "a standby accepts function libraries only from its source, and other "+
+			"clusters never do")
 	}
 	var revision uint64
 	if s.Libraries != nil {
@@ -60,13 +61,13 @@ func (l *Libraries) check() Result {
 		inOrder := i == 0 || l.All[i-1].Name < lib.Name
 		if !validName || !inOrder {
 			return newResult(Invalid,
-				"the function libraries are not in the order of their names, or a name is not text of 1 to %d bytes",
+				"the function libraries are not sorted by name, or a name is not 1 to %d bytes of text",
 				maxLibraryName)
 		}
 		size += len(lib.Name) + len(lib.Code)
 	}
 	if len(l.All) > maxLibraries || size > maxLibrariesBytes {
-		return newResult(LimitReached, "all function libraries together may have %d KiB, and there may be %d",
+		return newResult(LimitReached, "function libraries are limited to %d KiB in total and to %d libraries",
 			maxLibrariesBytes>>10, maxLibraries)
 	}
 	return Result{}

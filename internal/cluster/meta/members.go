@@ -33,13 +33,13 @@ type Describe struct {
 func (d *Describe) check() error {
 	switch {
 	case d.ID.IsZero():
-		return fmt.Errorf("a node's id cannot be zero")
+		return fmt.Errorf("a node ID must not be zero")
 	case !validText(d.Name, maxName) || strings.ContainsAny(d.Name, " :/"):
-		return fmt.Errorf("the name %.32q is not one word of at most %d bytes without : and /", d.Name, maxName)
+		return fmt.Errorf("the name %.32q must be a single word of at most %d bytes, without : or /", d.Name, maxName)
 	case !validText(d.Zone, maxZone):
-		return fmt.Errorf("the zone %.32q is not text of at most %d bytes", d.Zone, maxZone)
+		return fmt.Errorf("the zone %.32q must be printable text of at most %d bytes", d.Zone, maxZone)
 	case !validText(d.Version, maxVersion):
-		return fmt.Errorf("the version %.32q is not text of at most %d bytes", d.Version, maxVersion)
+		return fmt.Errorf("the version %.32q must be printable text of at most %d bytes", d.Version, maxVersion)
 	}
 	for _, a := range []struct {
 		name, value string
@@ -137,7 +137,7 @@ func (c *Join) apply(s *State) (bool, Result) {
 			s.initialPartitions(), c.Partitions)
 	case s.Tombstoned(c.Node.ID):
 		return refuse(RemovedNode,
-			"the node %v was removed from the cluster and cannot return with this id: use an empty data directory",
+			"the node %v was removed from the cluster and cannot rejoin with this ID: use an empty data directory",
 			c.Node.ID)
 	}
 	if s.Member(c.Node.ID) != nil {
@@ -234,7 +234,7 @@ func (s *State) mark(id ring.NodeID, boot uint64, down bool) (bool, Result) {
 	case m == nil:
 		return refuse(UnknownNode, "the node %v is not a member of the cluster", id)
 	case m.Boot != boot:
-		return refuse(Stale, "the node %v has restarted since", id)
+		return refuse(Stale, "the node %v has restarted in the meantime", id)
 	case m.Up() != down:
 		return false, Result{}
 	}
@@ -272,7 +272,7 @@ func (s *State) mayLeave(m *Member) Result {
 	switch {
 	case remaining == 0:
 		return newResult(NotNow,
-			"the node %v is the only active one: add another node first, which can take its partitions", m.ID)
+			"the node %v is the only active one: first add another node to take over its partitions", m.ID)
 	case remaining < s.MinReplicas():
 		return newResult(NotNow, "without the node %v, the data would have fewer replicas than min-replicas (%d): "+
 			"add another node first, or accept the risk with vega-client cluster settings min-replicas %d",

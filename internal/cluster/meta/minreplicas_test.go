@@ -66,7 +66,8 @@ func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {
 	s.must(t, &Drain{nodeID(2)})
 	for _, op := range []Op{&Drain{nodeID(1)}, &Remove{Node: nodeID(1)}, &Remove{Node: nodeID(1), Force: true}} {
 		if text := s.refused(t, NotNow, op); !strings.HasSuffix(text, "settings min-replicas 1") {
-			t.Errorf("the refusal of %s is %q, want the command that lowers the minimum", OpName(op), text)
+			t.Errorf("%s was rejected with %q, want a hint with the command that lowers the minimum",
+				OpName(op), text)
 		}
 	}
 	s.converged()
@@ -132,7 +133,7 @@ func TestPlan_NewNodeTakesThePlaceOfTheMemberThatHadItsAddress(t *testing.T) {
 	s.check = func() {
 		for group, g := range s.groups {
 			if voters := votersOf(g.config); len(voters) < 3 {
-				t.Fatalf("group %d has only the voters %v", group, voters)
+				t.Fatalf("group %d has the voters %v, want at least 3", group, voters)
 			}
 		}
 	}
@@ -157,7 +158,7 @@ func TestPlan_MemberKeepsItsVotesIfItAnswersOrHasOnlySwappedAddresses(t *testing
 	moved.PeerAddr = describe(2).PeerAddr
 	swapped.must(t, &UpdateMember{moved})
 
-	for name, s := range map[string]*sim{"it answers": answers, "an older member has its address": swapped} {
+	for name, s := range map[string]*sim{"it responds": answers, "an older member has its address": swapped} {
 		s.run(200)
 		if !onNode(s.Placements[0].Actual, nodeID(2)) || s.Tombstoned(nodeID(2)) {
 			t.Errorf("node 2 was replaced although %s", name)

@@ -33,7 +33,7 @@ func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testi
 		return r
 	}
 	if r := do(&UpdateMember{Node: now}); r.Code != Conflict {
-		t.Fatalf("%v: the test proves nothing", r)
+		t.Fatalf("UpdateMember while the previous run is up = %v, want a conflict", r)
 	}
 	v := View{NowMs: timestamp, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{1: true}}
 	if member := s.Member(was.ID); now.Is(member) {
@@ -51,6 +51,6 @@ func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testi
 	again := now
 	again.Boot++
 	if !again.Is(s.Member(was.ID)) {
-		t.Error("a node that starts anew where it was is to be marked down")
+		t.Error("Is() = false for a node that restarted at the same address, want true")
 	}
 }

@@ -32,7 +32,7 @@ func TestNameOf_IsUniqueForEachMember(t *testing.T) {
 			names = append(names, s.NameOf(&m))
 		}
 		if got := strings.Join(names, " "); got != c.want {
-			t.Errorf("the names are %s, want %s", got, c.want)
+			t.Errorf("NameOf() for each member = %s, want %s", got, c.want)
 		}
 	}
 }
@@ -48,7 +48,8 @@ func TestUpdateMember_ChangesTheNameUnlessItIsInvalid(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := restored.Members[0].Name; got != "new" || (result.Code == OK) != (d.Name == "new") {
-			t.Errorf("after the update to %q (%v), the name is %q", d.Name, result.Code, got)
+			t.Errorf("UpdateMember with the name %q returned %v and left the name %q, want only "+
+				`"new" to be accepted`, d.Name, result.Code, got)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (c *SetTargets) apply(s *State) (bool, Result) {
 	case len(c.Groups):
 		return changed, refusals[0]
 	}
-	return changed, newResult(OK, "%d of %d groups were not changed; the first because: %s",
+	return changed, newResult(OK, "%d of %d groups were not changed; first reason: %s",
 		len(refusals), len(c.Groups), refusals[0].Text)
 }
 
@@ -50,7 +50,7 @@ func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 		return refuse(NotNow, "partition %d is being split", t.Group-1)
 	}
 	if t.Revision != pl.Revision || t.ActualIndex != pl.ActualIndex {
-		return refuse(Stale, "group %d has changed since", t.Group)
+		return refuse(Stale, "group %d has changed in the meantime", t.Group)
 	}
 	next, err := s.checkTarget(t, pl)
 	if err != nil {
@@ -78,24 +78,24 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 	next = pl.NextID
 	for i, r := range t.Replicas {
 		if earlier := t.Replicas[:i]; onNode(earlier, r.Node) || hasID(earlier, r.ID) {
-			return 0, fmt.Errorf("node %v or replica %d twice", r.Node, r.ID)
+			return 0, fmt.Errorf("node %v or replica %d is listed twice", r.Node, r.ID)
 		}
 		if validRole := r.Role == Voter || (r.Role == Learner && t.Group == 0); !validRole {
-			return 0, fmt.Errorf("replica %d is a %v: a partition's target has voters only", r.ID, r.Role)
+			return 0, fmt.Errorf("replica %d is a %v, but a partition's target may contain only voters", r.ID, r.Role)
 		}
 		if hasReplica(pl.Actual, r) || hasReplica(pl.Target, r) {
 			continue
 		}
 		// The replica is new.
 		if r.ID != next {
-			return 0, fmt.Errorf("replica %d is new, its id should be %d", r.ID, next)
+			return 0, fmt.Errorf("replica %d is new, so its ID should be %d", r.ID, next)
 		}
 		next++
 		if m := s.Member(r.Node); m == nil || m.State != Active {
-			return 0, fmt.Errorf("a new replica on node %v, which is not an active member", r.Node)
+			return 0, fmt.Errorf("cannot add a replica on node %v, which is not an active member", r.Node)
 		}
 		if onNode(pl.Actual, r.Node) {
-			return 0, fmt.Errorf("a new replica on node %v, which still has another one", r.Node)
+			return 0, fmt.Errorf("cannot add a replica on node %v, which still has another one", r.Node)
 		}
 	}
 	added := votersNotIn(t.Replicas, pl.Actual)
@@ -155,7 +155,7 @@ func (c *Report) apply(s *State) (bool, Result) {
 		}
 		if len(votersOf(g.Replicas)) == 0 || len(g.Replicas) > limit {
 			return refuse(Invalid,
-				"group %d: a configuration has 1 to %d replicas and at least one voter", g.Group, limit)
+				"group %d: a configuration must have 1 to %d replicas and at least one voter", g.Group, limit)
 		}
 		for i, r := range g.Replicas {
 			valid := r.ID != 0 && r.ID < 1<<63 && r.Role <= Learner

@@ -42,16 +42,18 @@ func TestPlan_NodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 		s.converged()
 		share := partitions * replicas / (n + 1)
 		if s.created < share || s.created > share+share/3 {
-			t.Errorf("the node that joins %d causes %d new replicas, its share is %d", n, s.created, share)
+			t.Errorf("a node joining %d others caused %d new replicas, want %d to %d",
+				n, s.created, share, share+share/3)
 		}
 		leads, holds := s.leadsAndHolds()
 		for i := range s.Members {
 			id := s.Members[i].ID
 			if most := (partitions*115/100 + n) / (n + 1); leads[id] < 1 || leads[id] > most {
-				t.Errorf("%d nodes: one is the preferred leader of %d partitions of %d", n+1, leads[id], partitions)
+				t.Errorf("%d nodes: a node is the preferred leader of %d of %d partitions, want 1 to %d",
+					n+1, leads[id], partitions, most)
 			}
 			if most := (partitions*replicas*115/100 + n) / (n + 1); holds[id] > most {
-				t.Errorf("%d nodes: one holds %d replicas", n+1, holds[id])
+				t.Errorf("%d nodes: a node holds %d replicas, want at most %d", n+1, holds[id], most)
 			}
 		}
 	}
@@ -60,24 +62,24 @@ func TestPlan_NodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 func TestPlan_WhatIsStillToMoveIsCounted(t *testing.T) {
 	s := growInOneZone(t, 3, 24, 3)
 	if n := Waiting(s.State); n != 0 {
-		t.Fatalf("%d partitions wait to move where everything is in its place", n)
+		t.Fatalf("Waiting() in a balanced cluster = %d, want 0", n)
 	}
 	s.joinNext()
 	most := Waiting(s.State)
 	last := -1
 	if share := 24 * 3 / 4; most < share || most > share+share/3 {
-		t.Errorf("%d partitions wait to move to a node that has joined, its share is %d", most, share)
+		t.Errorf("Waiting() after a node joined = %d, want about its share of %d", most, share)
 	}
 	for range 500 {
 		s.tick()
 		s.control()
 		last = Waiting(s.State)
 		if moving := len(Moves(s.State)); moving+last > most {
-			t.Fatalf("%d move and %d wait, of %d", moving, last, most)
+			t.Fatalf("%d partitions are moving and %d are waiting, want at most %d in total", moving, last, most)
 		}
 	}
 	if last != 0 {
-		t.Errorf("%d partitions still wait when all has been done", last)
+		t.Errorf("Waiting() after all moves = %d, want 0", last)
 	}
 }
 
@@ -88,10 +90,11 @@ func TestPlan_NodeThatIsRemovedIsEmptiedAndThenForgotten(t *testing.T) {
 	s.must(t, &Remove{Node: leaves})
 	s.converged()
 	if s.Member(leaves) != nil || !s.Tombstoned(leaves) || onNode(s.groups[0].config, leaves) {
-		t.Fatal("it is not gone")
+		t.Fatal("the removed node is still a member, has no tombstone, or is still in the meta group")
 	}
 	if s.created > holds[leaves]+2 {
-		t.Fatalf("it had %d replicas, %d were made", holds[leaves], s.created)
+		t.Fatalf("removing a node with %d replicas created %d new replicas, want at most 2 extra",
+			holds[leaves], s.created)
 	}
 	s.refused(t, RemovedNode, &Join{Cluster: testCluster, Node: describe(2)})
 }
@@ -106,21 +109,21 @@ func TestPlan_NodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
 		s.control()
 		for i := range s.Placements {
 			if onNode(s.Placements[i].Target, id) && !onNode(before.Placements[i].Target, id) {
-				t.Fatalf("partition %d is put on a node that is being drained", i)
+				t.Fatalf("partition %d was assigned to a node that is being drained", i)
 			}
 		}
 	}
 	s.converged()
 	if leads, holds := s.leadsAndHolds(); s.Member(id).State != Draining || holds[id] != 0 || leads[id] != 0 {
-		t.Fatalf("%v holds %d", s.Member(id), holds[id])
+		t.Fatalf("the drained member %v holds %d replicas, want it draining with none", s.Member(id), holds[id])
 	}
 	if !slices.ContainsFunc(s.Meta.Actual, func(r Replica) bool { return r.Node == id && r.Role == Learner }) {
-		t.Fatal("it must go on learning what the cluster knows, without a vote")
+		t.Fatal("the drained node is not a learner in the meta group, want it to remain one")
 	}
 	s.must(t, &Undrain{id})
 	s.converged()
 	if _, holds := s.leadsAndHolds(); holds[id] != 9 {
-		t.Fatalf("back in service it holds %d replicas", holds[id])
+		t.Fatalf("after Undrain, the node holds %d replicas, want 9", holds[id])
 	}
 }
 
@@ -132,11 +135,13 @@ func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 	s.up[id] = false
 	s.run(590)
 	if s.created != 0 || s.Member(id).Up() {
-		t.Fatalf("%d replicas were made before the time of grace was over, member %+v", s.created, s.Member(id))
+		t.Fatalf("during the grace period, %d replicas were created and the member is %+v, want none and "+
+			"the member marked down", s.created, s.Member(id))
 	}
 	s.run(400)
 	if _, after := s.leadsAndHolds(); after[id] != 0 || s.created != before[id] {
-		t.Fatalf("%d replicas of the dead node are still wanted there, %d were made", after[id], s.created)
+		t.Fatalf("after the grace period, the dead node has %d replicas and %d were created, want 0 and %d",
+			after[id], s.created, before[id])
 	}
 	if v := votersOf(s.Meta.Target); len(v) != 5 {
 		t.Fatalf("the meta group has the voters %v, want five, because no node can take the fifth vote", v)
@@ -145,7 +150,7 @@ func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 	s.up[id] = true
 	s.converged()
 	if _, after := s.leadsAndHolds(); after[id] != before[id] {
-		t.Fatalf("back, it holds %d replicas", after[id])
+		t.Fatalf("after returning, the node holds %d replicas, want %d", after[id], before[id])
 	}
 }
 
@@ -157,19 +162,19 @@ func TestPlan_ClockJumpForwardMakesNoNodeDead(t *testing.T) {
 	s.up[nodeID(3)] = false
 	s.run(5)
 	if s.Member(nodeID(3)).Up() {
-		t.Fatal("it is not marked down")
+		t.Fatal("the stopped node was not marked as down")
 	}
 	s.nowMs += 3_600_000
 	view := s.view()
 	view.SilentMs = map[ring.NodeID]int64{nodeID(3): 5_000}
 	for _, op := range Plan(s.State, view).Commands {
 		if set, ok := op.(*SetTargets); ok {
-			t.Errorf("it is replaced: %+v", set.Groups)
+			t.Errorf("after 5 seconds of silence, Plan() changed the targets %+v, want no change", set.Groups)
 		}
 	}
 	view.SilentMs[nodeID(3)] = 600_000
 	if len(Plan(s.State, view).Commands) == 0 {
-		t.Error("it is never replaced")
+		t.Error("after the full grace period, Plan() returned no commands, want the node replaced")
 	}
 }
 
@@ -184,17 +189,19 @@ func TestPlan_ForcedRemovalReplacesImmediatelyEvenWhenPaused(t *testing.T) {
 	s.must(t, &Remove{Node: id, Force: true})
 	s.run(300)
 	if s.Member(id) != nil {
-		t.Fatalf("it is still a member: %v", Plan(s.State, s.view()).Commands)
+		t.Fatalf("the forcibly removed node is still a member; pending commands: %v",
+			Plan(s.State, s.view()).Commands)
 	}
 	for g := range s.groups {
 		if onNode(s.groups[g].config, id) || len(votersOf(s.groups[g].config)) < 3 {
-			t.Fatalf("group %d is %v", g, s.groups[g].config)
+			t.Fatalf("group %d has the configuration %v, want at least 3 voters and no replica on the removed node",
+				g, s.groups[g].config)
 		}
 	}
 	made := s.created
 	s.run(50)
 	if s.created != made {
-		t.Fatal("something else moves while moves are paused")
+		t.Fatal("more replicas were created while moves were paused, want none")
 	}
 }
 
@@ -205,12 +212,12 @@ func TestPlan_PausedNothingMoves(t *testing.T) {
 	s.must(t, &Drain{nodeID(1)})
 	s.run(100)
 	if s.created != 0 {
-		t.Fatalf("%d replicas were made", s.created)
+		t.Fatalf("%d replicas were created while paused, want 0", s.created)
 	}
 	s.must(t, &Resume{})
 	s.converged()
 	if s.created == 0 {
-		t.Fatal("nothing moved afterwards")
+		t.Fatal("no replicas were created after Resume, want some")
 	}
 }
 
@@ -247,7 +254,8 @@ func TestController_NeverCostsAGroupItsMajority(t *testing.T) {
 				s.run(1)
 				for g, group := range s.groups {
 					if voters := votersOf(group.config); len(voters) >= 3 && !s.live(voters) {
-						t.Fatalf("seed %d: group %d has lost its majority: %v, down is %v", seed, g, voters, down)
+						t.Fatalf("seed %d: group %d lost its majority: the voters are %v, and node %v is down",
+							seed, g, voters, down)
 					}
 				}
 			}
@@ -261,10 +269,11 @@ func TestPlan_ReplicasWithoutAReplacementAreKept(t *testing.T) {
 	s.up[id] = false
 	s.run(100)
 	if _, holds := s.leadsAndHolds(); holds[id] != 6 || s.created != 0 {
-		t.Fatalf("the dead one of three nodes is to hold %d replicas, %d were made", holds[id], s.created)
+		t.Fatalf("with one dead node of three, that node has %d replicas and %d were created, want 6 and 0",
+			holds[id], s.created)
 	}
 	if leads, _ := s.leadsAndHolds(); leads[id] != 0 {
-		t.Fatalf("it is the preferred leader of %d partitions", leads[id])
+		t.Fatalf("the dead node is the preferred leader of %d partitions, want 0", leads[id])
 	}
 
 	if voters := votersOf(s.Meta.Actual); len(voters) != 3 {
@@ -292,11 +301,12 @@ func TestPlan_PartitionWithoutALiveMajorityIsLeftAlone(t *testing.T) {
 	}
 	s.run(3)
 	if !s.live(s.groups[0].config) {
-		t.Skip("the meta group is without a majority too")
+		t.Skip("the meta group lost its majority too")
 	}
 	s.run(100)
 	if !reflect.DeepEqual(s.Placements[2].Actual, lost) || !s.Placements[2].Converged() {
-		t.Fatalf("%v became %v, wanted %v", lost, s.Placements[2].Actual, s.Placements[2].Target)
+		t.Fatalf("the replicas changed from %v to %v with the target %v, want no change",
+			lost, s.Placements[2].Actual, s.Placements[2].Target)
 	}
 }
 
@@ -312,7 +322,7 @@ func TestPlan_NoMoreMovesAtATimeThanAllowed(t *testing.T) {
 			most = max(most, s.moving())
 		}
 		if most != limit {
-			t.Errorf("at most %d partitions were on the move, %d may be", most, limit)
+			t.Errorf("peak number of concurrent moves = %d, want %d", most, limit)
 		}
 		s.converged()
 	}
@@ -339,7 +349,7 @@ func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 			for _, g := range set.Groups {
 				for _, r := range g.Replicas {
 					if g.Group == 0 && r.Role == Voter && !slices.Contains(s.Meta.Target, r) {
-						t.Fatalf("%v is to vote without having caught up", r)
+						t.Fatalf("Plan() promoted %v before it had caught up", r)
 					}
 				}
 			}
@@ -347,7 +357,7 @@ func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 	}
 	s.converged()
 	if v := votersOf(s.Meta.Actual); onNode(v, voter) || len(v) != 5 {
-		t.Fatalf("drained, voters are %v", v)
+		t.Fatalf("after the drain, the voters are %v, want 5 without the drained node", v)
 	}
 }
 
@@ -355,7 +365,7 @@ func TestController_KeepsTrackOfWhoIsUp(t *testing.T) {
 	s := grow(t, seeded(1), 3, 1, 3)
 	v := s.view()
 	if d := Plan(s.State, v); len(d.Commands) != 0 {
-		t.Fatalf("nothing is to be done, and it wants %v", d.Commands)
+		t.Fatalf("Plan() for a converged cluster = %v, want no commands", d.Commands)
 	}
 	v.Alive[nodeID(1)] = false
 	if d := Plan(s.State, v); !reflect.DeepEqual(d.Commands, []Op{&MarkDown{nodeID(1), describe(1).Boot}}) {
@@ -380,11 +390,11 @@ func TestPlan_IsAFunctionOfItsArguments(t *testing.T) {
 	first := Plan(s.State, s.view())
 	for range 5 {
 		if again := Plan(s.State.Clone(), s.view()); !reflect.DeepEqual(first, again) {
-			t.Fatalf("%v, then %v", first, again)
+			t.Fatalf("Plan() = %v and then %v for the same input, want identical results", first, again)
 		}
 	}
 	if string(s.Encode()) != before {
-		t.Fatal("planning changed the state")
+		t.Fatal("Plan() modified the state")
 	}
 }
 
@@ -440,12 +450,12 @@ func TestPlan_NothingIsPutOnANodeThatIsDown(t *testing.T) {
 	s.up[id] = false
 	s.run(50)
 	if s.created != 0 {
-		t.Fatalf("%d replicas were put on a node that is down", s.created)
+		t.Fatalf("%d replicas were created on a node that is down, want 0", s.created)
 	}
 	s.up[id] = true
 	s.converged()
 	if s.created == 0 {
-		t.Fatal("nothing was put on it when it was up")
+		t.Fatal("no replicas were created after the node came up, want some")
 	}
 }
 
@@ -459,11 +469,11 @@ func TestPlan_BalanceWaitsUntilAllReplicasOfAPartitionAreUp(t *testing.T) {
 	s.run(200)
 	for i := range s.Placements {
 		if pl := &s.Placements[i]; onNode(pl.Actual, id) && pl.NextID > before.Placements[i].NextID {
-			t.Fatalf("partition %d has a replica on a node that is down, and was moved: %+v", i, pl)
+			t.Fatalf("partition %d was moved although one of its replicas is down: %+v", i, pl)
 		}
 	}
 	if s.created == 0 {
-		t.Fatal("partitions whose replicas are all up did not move either")
+		t.Fatal("no partition moved, want those whose replicas are all up to move")
 	}
 }
 
@@ -486,7 +496,7 @@ func TestPlan_MoveThatHasBecomePointlessIsTakenBack(t *testing.T) {
 		happens(s, to)
 		s.run(100)
 		if pl := &s.Placements[0]; onNode(pl.Target, to) || !s.live(pl.Actual) || len(Moves(s.State)) > 0 {
-			t.Errorf("%s: the target is still %v, actual %v", name, pl.Target, pl.Actual)
+			t.Errorf("%s: target = %v and actual = %v, want the move canceled", name, pl.Target, pl.Actual)
 		}
 	}
 }
@@ -506,12 +516,12 @@ func TestPlan_DeadVoterOfTheMetaGroupIsReplacedBeforeItGrows(t *testing.T) {
 		if set, ok := op.(*SetTargets); ok && set.Groups[0].Group == 0 {
 			voters := votersOf(set.Groups[0].Replicas)
 			if len(voters) != 3 || onNode(voters, nodeID(2)) {
-				t.Fatalf("the voters are to be %v", voters)
+				t.Fatalf("planned voters = %v, want 3 without the dead node", voters)
 			}
 			return
 		}
 	}
-	t.Fatal("the voters stay as they are")
+	t.Fatal("Plan() did not change the meta group's voters, want the dead voter replaced")
 }
 
 func TestPlan_WhatHealsComesBeforeWhatTidies(t *testing.T) {
@@ -531,7 +541,8 @@ func TestPlan_WhatHealsComesBeforeWhatTidies(t *testing.T) {
 			from := before.Placements[i].Target
 			to := s.Placements[i].Target
 			if holds[gone] > 0 && votersDiffer(from, to) && !onNode(from, gone) {
-				t.Fatalf("partition %d goes from %v to %v while others wait for a replacement of what was lost", i, from, to)
+				t.Fatalf("partition %d moved from %v to %v while other partitions were waiting to "+
+					"replace a lost replica", i, from, to)
 			}
 		}
 		s.tick()
@@ -549,7 +560,7 @@ func TestPlan_PermanentlyLostReplicaIsDroppedWithoutAReplacement(t *testing.T) {
 	s.run(200)
 	for i := range s.Placements {
 		if pl := &s.Placements[i]; s.live(pl.Actual) && onNode(pl.Target, nodeID(2)) {
-			t.Fatalf("partition %d: %v", i, pl.Target)
+			t.Fatalf("partition %d has the target %v, want no replica on the removed node", i, pl.Target)
 		}
 	}
 }
@@ -577,10 +588,10 @@ func TestPlan_MetaGroupKeepsAVoterUntilAnotherCanTakeItsPlace(t *testing.T) {
 	}
 	v.MetaCaughtUp[learner] = false
 	if voters := planned(); len(voters) != 3 || !onNode(voters, leaving) {
-		t.Fatalf("nobody can take the vote of the node that leaves, and the voters are to be %v", voters)
+		t.Fatalf("with no learner caught up, planned voters = %v, want 3 including the departing node", voters)
 	}
 	v.MetaCaughtUp[learner] = true
 	if voters := planned(); len(voters) != 3 || onNode(voters, leaving) {
-		t.Fatalf("another can take the vote of the node that leaves, and the voters are to be %v", voters)
+		t.Fatalf("with a learner caught up, planned voters = %v, want 3 without the departing node", voters)
 	}
 }

@@ -16,7 +16,8 @@ func (s *sim) checkTogether() (coordinator ring.NodeID) {
 		nodes := nodesOf(s.Placements[i].Target)
 		shared := slices.DeleteFunc(slices.Clone(order), func(id ring.NodeID) bool { return !slices.Contains(nodes, id) })
 		if slices.Contains(nodes, order[0]) && !slices.Equal(nodes[:len(shared)], shared) {
-			s.t.Fatalf("partition %d prefers %v, partition 0 %v", i, nodes, order)
+			s.t.Fatalf("partition %d has the leader order %v, want it to follow partition 0's order %v",
+				i, nodes, order)
 		}
 	}
 	return order[0]
@@ -32,13 +33,15 @@ func TestPlan_LeadersAreColocatedAndSpreadWithoutAMove(t *testing.T) {
 		for i := range s.Placements {
 			old := before.Placements[i].Target
 			if (i == 0 || !onNode(old, coordinator)) && !slices.Equal(old, s.Placements[i].Target) {
-				t.Errorf("%d nodes: partition %d has changed its order without a need", nodes, i)
+				t.Errorf("%d nodes: partition %d was reordered unnecessarily", nodes, i)
 			}
 		}
 		s.together = false
 		s.converged()
 		if leads, _ := s.leadsAndHolds(); leads[coordinator] != 15/nodes || s.created > 0 {
-			t.Errorf("%d nodes: the coordinator leads %d partitions; %d new replicas", nodes, leads[coordinator], s.created)
+			t.Errorf("%d nodes: after spreading, the coordinator leads %d partitions and %d replicas were "+
+				"created, want %d and 0",
+				nodes, leads[coordinator], s.created, 15/nodes)
 		}
 	}
 }
@@ -63,7 +66,8 @@ func TestPlan_LeadersStayTogetherWhenTheMembersChange(t *testing.T) {
 			s.converged()
 			coordinator := s.checkTogether()
 			if leads, _ := s.leadsAndHolds(); c.leaves && (coordinator == old || leads[old] > 0) {
-				t.Errorf("%s, %d nodes: the old coordinator is still the preferred leader of %d", name, nodes, leads[old])
+				t.Errorf("%s, %d nodes: the old coordinator is the preferred leader of %d partitions, want 0",
+					name, nodes, leads[old])
 			}
 		}
 	}

@@ -21,7 +21,8 @@ func TestController_IsAtRestWhileItWaits(t *testing.T) {
 			epoch := s.Epoch
 			s.run(50)
 			if s.Epoch != epoch {
-				t.Errorf("node %d of %d is down and one more has joined: %d changes in 50 looks", down, nodes, s.Epoch-epoch)
+				t.Errorf("with node %d of %d down and a new node joined, the state changed %d times in "+
+					"50 passes, want 0", down, nodes, s.Epoch-epoch)
 			}
 			s.up[nodeID(down)] = true
 			s.converged()

@@ -20,7 +20,7 @@ func TestAddScript_DropsTheOldestScriptsAtTheLimit(t *testing.T) {
 		}
 		oldest := fmt.Sprint(c.added - c.kept)
 		if all := s.Scripts.All; len(all) != c.kept || all[0].Name != oldest {
-			t.Errorf("scripts of %d bytes: kept %d from number %s on, want %d from %s on",
+			t.Errorf("with %d-byte scripts, kept %d starting at number %s, want %d starting at %s",
 				c.bytes, len(all), all[0].Name, c.kept, oldest)
 		}
 	}

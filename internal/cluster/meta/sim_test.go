@@ -111,7 +111,7 @@ func (s *sim) control() bool {
 		if set, ok := op.(*SetTargets); ok {
 			for _, g := range set.Groups {
 				if !s.live(g.Replicas) {
-					s.t.Fatalf("group %d is to have %v, without a live majority", g.Group, g.Replicas)
+					s.t.Fatalf("Plan() gave group %d the target %v, which has no live majority", g.Group, g.Replicas)
 				}
 			}
 		}
@@ -126,7 +126,7 @@ func (s *sim) control() bool {
 		}
 	}
 	if after := s.moving(); after > max(before, s.moves) {
-		s.t.Fatalf("%d partitions are on the move, there were %d and at most %d should be", after, before, s.moves)
+		s.t.Fatalf("%d partitions are moving, up from %d, want at most %d", after, before, s.moves)
 	}
 	return len(d.Commands) > 0
 }
@@ -198,7 +198,7 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 			continue
 		}
 		if g.used[r.ID] {
-			s.t.Fatalf("group %d: replica id %d is used again", group, r.ID)
+			s.t.Fatalf("group %d: replica ID %d was reused", group, r.ID)
 		}
 		if onNode(g.config, r.Node) {
 			s.t.Fatalf("group %d: node %v would have two replicas: %v, then %v", group, r.Node, g.config, next)
@@ -209,12 +209,12 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 		}
 	}
 	if !s.live(next) {
-		s.t.Fatalf("group %d: from %v to %v, which has no live majority", group, g.config, next)
+		s.t.Fatalf("group %d: changing from %v to %v leaves no live majority", group, g.config, next)
 	}
 	// A target is at most one step from the reported configuration, and so is the group. They can
 	// therefore be two steps apart, if a move was canceled just as the group completed it.
 	if votersNotIn(next, g.config) > 2 || votersNotIn(g.config, next) > 2 {
-		s.t.Fatalf("group %d: from %v to %v at once", group, g.config, next)
+		s.t.Fatalf("group %d: changing from %v to %v adds or removes more than two voters", group, g.config, next)
 	}
 	g.config = next
 	if s.check != nil {
@@ -237,7 +237,7 @@ func (s *sim) converged() {
 			return
 		}
 	}
-	s.t.Fatalf("it does not come to rest: %v\nmoves %v", Plan(s.State, s.view()), Moves(s.State))
+	s.t.Fatalf("the cluster did not converge; plan: %v\nmoves: %v", Plan(s.State, s.view()), Moves(s.State))
 }
 
 // checkConverged checks that every partition is placed where ring.Place wants it, and that the meta
@@ -251,7 +251,7 @@ func (s *sim) checkConverged() {
 			members = append(members, ring.Member{ID: m.ID, Capacity: m.Capacity, Zone: m.Zone})
 			zones[m.Zone]++
 		} else if m.State != Draining {
-			s.t.Fatalf("node %v is still %v", m.ID, m.State)
+			s.t.Fatalf("node %v is still %v after convergence, want it forgotten", m.ID, m.State)
 		}
 	}
 	if slices.ContainsFunc(members, func(m ring.Member) bool { return !s.up[m.ID] }) {
@@ -266,7 +266,7 @@ func (s *sim) checkConverged() {
 			slices.SortFunc(wish, func(a, b ring.NodeID) int { return rankIn(present[i], a) - rankIn(present[i], b) })
 		}
 		if !slices.Equal(wish, present[i]) {
-			s.t.Fatalf("partition %d is on %v, the wish is %v", i, present[i], wish)
+			s.t.Fatalf("partition %d is on %v, want %v", i, present[i], wish)
 		}
 	}
 	voting := votersOf(s.Meta.Target)
@@ -279,7 +279,9 @@ func (s *sim) checkConverged() {
 		voterZones[s.Member(r.Node).Zone] = true
 	}
 	if len(voting) != want || len(voterZones) != min(len(zones), want) || len(s.Meta.Target) != len(s.Members) {
-		s.t.Fatalf("meta group: %v of %d active members in %d zones", s.Meta.Target, len(members), len(zones))
+		s.t.Fatalf("meta group target = %v with %d active members in %d zones, want every member and %d "+
+			"voters spread across the zones",
+			s.Meta.Target, len(members), len(zones), want)
 	}
 }
 
@@ -332,7 +334,7 @@ func seeded(seed uint64) func(n int) int {
 	}
 }
 
-var seeds = flag.Int("seeds", suite.Size(30, 150), "how many random histories of a cluster to run")
+var seeds = flag.Int("seeds", suite.Size(30, 150), "number of random cluster histories to simulate")
 
 func TestController_ClusterComesToRestAfterAnything(t *testing.T) {
 	for seed := range *seeds {

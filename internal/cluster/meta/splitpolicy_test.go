@@ -51,8 +51,8 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"many requests cross", 5, all, 0, crossPartition(40), SplitVerdict{ForBalance, RequestsCross, 0}},
 		{"not observed yet", 5, all, 0, func(u *Usage) { u.Observed = false }, SplitVerdict{ForBalance, Unobserved, 0}},
 		{"never used", 5, all, 0, func(u *Usage) { *u = Usage{} }, SplitVerdict{ForBalance, NoObstacle, half}},
-		{"room for a quarter", 5, all, 0, func(u *Usage) { u.FreeBytes = 200 }, SplitVerdict{ForBalance, NoObstacle, all * 3 / 4}},
-		{"no room", 5, all, 0, func(u *Usage) { u.FreeBytes = -1 }, SplitVerdict{ForBalance, NoMemory, 0}},
+		{"a quarter fits", 5, all, 0, func(u *Usage) { u.FreeBytes = 200 }, SplitVerdict{ForBalance, NoObstacle, all * 3 / 4}},
+		{"no free memory", 5, all, 0, func(u *Usage) { u.FreeBytes = -1 }, SplitVerdict{ForBalance, NoMemory, 0}},
 		{"the remainder of such a split", 5, all * 3 / 4, 0, nil, SplitVerdict{ForBalance, NoObstacle, half}},
 		{"large, on every node", 3, all, 0, large, SplitVerdict{}},
 		{"near its capacity", 3, all, 0, func(u *Usage) { u.Capacity = 2400 }, SplitVerdict{ForSize, NoObstacle, half}},
@@ -82,7 +82,7 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		rules.SpreadLeaders = strings.HasSuffix(tc.name, "leaders spread")
 		policy := splitPolicy{rules, tc.nodes, 3, all / tc.width, u.Minute.PerSecond + tc.others, tc.width}
 		if got := policy.judge(0, uint16(tc.width-1), &u, false); got != tc.want {
-			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
+			t.Errorf("%s: judge() = %+v, want %+v", tc.name, got, tc.want)
 		}
 	}
 }
@@ -106,11 +106,11 @@ func TestSplitPolicy_RemembersCrossPartitionRequestsUntilOthersReplaceThem(t *te
 	s.joinNext()
 	for _, r := range []Requests{{}, {All: unmarkFrom - 1}, {All: 2000, CrossPartition: 600}} {
 		if partitionsAfter(r) != 1 {
-			t.Fatalf("split after the requests %+v", r)
+			t.Fatalf("the marked partition was split after the requests %+v, want no split", r)
 		}
 	}
 	if partitionsAfter(Requests{All: 2000, CrossPartition: 100}) != 2 {
-		t.Error("no split, although few requests cross now")
+		t.Error("the partition was not split although few requests cross now, want a split")
 	}
 }
 
@@ -127,7 +127,9 @@ func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T)
 		for id, replicas := range holds { // all partitions have the same size
 			share := float64(replicas*nodes) / float64(3*partitions)
 			if len(holds) != nodes || share < 0.75 || share > 1.25 || (leads[id] == 0 && nodes > 3) {
-				t.Errorf("%d nodes: one of %d has %.2f of the mean, and leads %d", nodes, len(holds), share, leads[id])
+				t.Errorf("%d nodes: one of the %d nodes with replicas holds %.2f of the mean and leads %d "+
+					"partitions, want all nodes to hold 0.75 to 1.25 and to lead",
+					nodes, len(holds), share, leads[id])
 			}
 		}
 	}
@@ -160,11 +162,11 @@ func TestSplitPolicy_PartitionsPerNodeAreReachedFromAnyNumber(t *testing.T) {
 		s := newSim(t, seeded(1), founding, 2)
 		s.rules.PerNode = 3
 		if s.grow(5); len(s.Placements) != 15 {
-			t.Errorf("%d partitions have become %d, want 15", founding, len(s.Placements))
+			t.Errorf("a cluster that started with %d partitions has %d, want 15", founding, len(s.Placements))
 		}
 		for i := range s.Placements {
 			if first, last := s.Slots().Range(i); last-first >= ring.Slots/8 {
-				t.Errorf("partition %d still has the slots %d to %d", i, first, last)
+				t.Errorf("partition %d has the slots %d to %d, want at most an eighth of all slots", i, first, last)
 			}
 		}
 	}

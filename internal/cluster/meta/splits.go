@@ -35,10 +35,10 @@ func (c *Split) apply(s *State) (bool, Result) {
 	from := &s.Placements[c.Partition]
 	if !from.Converged() || s.HasReservedSplit(c.Partition) {
 		return refuse(NotNow,
-			"partition %d is moving or being split: try again when that has ended", c.Partition)
+			"partition %d is moving or being split: try again when that has finished", c.Partition)
 	}
 	if len(from.Target) < minSplitReplicas {
-		return refuse(NotNow, "partition %d has a single replica: it can be split when it has more", c.Partition)
+		return refuse(NotNow, "partition %d has a single replica: it needs at least two to be split", c.Partition)
 	}
 	if into >= s.MaxPartitions() {
 		return refuse(LimitReached, "a cluster that began with %d partitions can have at most %d",

@@ -25,10 +25,10 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	first, last := old.Range(1)
 	m.must(t, &Split{1, first + 100})
 	if q := m.Placements[3]; !q.AwaitsSplit() || !slices.Equal(q.Target, m.Placements[1].Actual) || q.NextID != m.Placements[1].NextID {
-		t.Fatalf("the new placement is %+v", q)
+		t.Fatalf("the reserved placement = %+v, want it awaiting the split with the parent's replicas and NextID", q)
 	}
 	if got := m.Slots(); got.Len() != 3 || got.OfSlot(last) != 1 {
-		t.Fatal("slots have moved before the split")
+		t.Fatal("Slots() changed before the split completed")
 	}
 	m.refused(t, NotNow, &Split{1, first + 1})
 	m.refused(t, NotNow, &Split{3, last})
@@ -36,12 +36,13 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 		m.refused(t, NotNow, m.target(g, append(slices.Clone(m.Placements[3].Target), Replica{nodeID(2), 3, Voter})...))
 	}
 	if moves := Moves(m.State); len(moves) != 0 {
-		t.Errorf("moves: %+v", moves)
+		t.Errorf("Moves() during a split = %+v, want none", moves)
 	}
 	m.must(t, &Report{[]GroupReport{{4, 77, m.Placements[1].Actual}}})
 	slots := m.Slots()
 	if slots.OfSlot(first+99) != 1 || slots.OfSlot(first+100) != 3 || slots.OfSlot(last) != 3 || slots.Len() != 4 {
-		t.Errorf("first slots after the split: %v", slots.Firsts())
+		t.Errorf("after the split, the first slots are %v, want partition 3 to start at %d",
+			slots.Firsts(), first+100)
 	}
 	m.must(t, &Split{3, last}) // the new partition can be split in turn
 	m.must(t, &Join{Cluster: testCluster, Partitions: 3, Node: describe(5)})
@@ -56,7 +57,7 @@ func TestSplit_TargetTakesTheIdsWithWhichThePartitionBegins(t *testing.T) {
 	begun[1].ID = 9
 	m.must(t, &Report{[]GroupReport{{2, 77, begun}}})
 	if q := m.Placements[1]; !q.Converged() || q.NextID != 10 {
-		t.Errorf("the new placement is %+v", q)
+		t.Errorf("the new placement = %+v, want it converged with NextID 10", q)
 	}
 }
 
@@ -96,11 +97,11 @@ func TestSplit_MovesWaitForSplits(t *testing.T) {
 		return groups
 	}
 	if got := targets(); len(got) != 0 {
-		t.Errorf("during the split the groups %v move", got)
+		t.Errorf("during the split, Plan() moves the groups %v, want none", got)
 	}
 	m.must(t, &Report{[]GroupReport{{2, 5, m.Placements[0].Actual}}})
 	if got := targets(); len(got) != 2 {
-		t.Errorf("after the split the groups %v move", got)
+		t.Errorf("after the split, Plan() moves the groups %v, want both partitions", got)
 	}
 }
 
@@ -108,7 +109,7 @@ func TestSplit_ReachesMaxPartitions(t *testing.T) {
 	for _, founding := range []int{1, 12, 64} {
 		m := replicated(t, founding)
 		if got := m.MaxPartitions(); got != ring.MaxPartitions {
-			t.Errorf("%d partitions: room for %d", founding, got)
+			t.Errorf("with %d initial partitions, MaxPartitions() = %d, want %d", founding, got, ring.MaxPartitions)
 		}
 		m.must(t, &Split{0, 1})
 	}

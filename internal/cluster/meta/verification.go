@@ -160,7 +160,7 @@ func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 	case len(pl.Actual) == 1:
 		return refuse(Invalid, "partition %d has no other replica to copy from", c.Partition)
 	case len(pl.Actual) <= s.MinReplicas():
-		return refuse(NotNow, "partition %d would take no writes until the copy is complete: lower min-replicas first",
+		return refuse(NotNow, "partition %d would reject writes until the copy is complete: lower min-replicas first",
 			c.Partition)
 	case replacing || !pl.Converged() || s.HasReservedSplit(c.Partition):
 		return refuse(NotNow, "the replicas of partition %d are changing: try again later", c.Partition)

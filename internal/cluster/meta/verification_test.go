@@ -75,7 +75,7 @@ func TestRecordHashes_KeepsASuspectUntilAMajorityAgreesWithIt(t *testing.T) {
 		}
 		v := restored.Placements[0].Verification
 		if !slices.Equal(v.Suspects, c.suspects) || v.NoMajority != c.noMajority {
-			t.Errorf("after %q, the suspects are %v (no majority: %v), want %v (%v)",
+			t.Errorf("after %q, Suspects = %v and NoMajority = %v, want %v and %v",
 				c.comparisons, v.Suspects, v.NoMajority, c.suspects, c.noMajority)
 		}
 	}
@@ -104,7 +104,7 @@ func TestReplaceReplica_NeedsAMajorityAgainstItOrForce(t *testing.T) {
 
 	m.must(t, &Report{Groups: []GroupReport{{Group: 1, Index: 9, Replicas: m.Placements[0].Actual[:2]}}})
 	if suspects := m.Placements[0].Suspects(); len(suspects) > 0 {
-		t.Errorf("the suspects are %v after the removal, want none", suspects)
+		t.Errorf("after the replica was removed, Suspects() = %v, want none", suspects)
 	}
 	m.converge(t)
 	m.must(t, &ReplaceReplica{Node: nodeID(1), Force: true})

@@ -46,11 +46,11 @@ func TestNewOps_ListsEveryOp(t *testing.T) {
 			}
 			found++
 			if name := method.Recv.List[0].Type.(*ast.StarExpr).X.(*ast.Ident).Name; !listed[name] {
-				t.Errorf("newOps() lacks %s, want every type with a method apply", name)
+				t.Errorf("newOps() does not list %s, want every type that has an apply method", name)
 			}
 		}
 	}
 	if found != len(newOps()) {
-		t.Errorf("found %d methods apply, want one for each of the %d names", found, len(newOps()))
+		t.Errorf("found %d apply methods, want one for each of the %d names", found, len(newOps()))
 	}
 }

@@ -19,7 +19,7 @@ func (s *sim) checkZones() {
 		for _, r := range voters {
 			zone := s.Member(r.Node).Zone
 			if inZone[zone]++; 2*inZone[zone] >= len(voters) {
-				s.t.Fatalf("group %d depends on %s: %v", g, zone, group.config)
+				s.t.Fatalf("group %d would lose its majority without %s: %v", g, zone, group.config)
 			}
 		}
 	}
@@ -36,7 +36,7 @@ func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
 		}
 		s.converged()
 		if len(s.Placements) < 8 {
-			t.Fatalf("%d partitions", len(s.Placements))
+			t.Fatalf("the cluster has %d partitions, want at least 8", len(s.Placements))
 		}
 	}
 }
@@ -48,6 +48,6 @@ func TestZones_MetaGroupSurvivesTheLossOfAnyZone(t *testing.T) {
 	s.grow(6)
 	s.zone = nil
 	if s.grow(9); len(votersOf(s.Meta.Actual)) != manyVoters {
-		t.Errorf("with several nodes in each zone, the voters are %v", votersOf(s.Meta.Actual))
+		t.Errorf("with several nodes in each zone, the voters are %v, want 5", votersOf(s.Meta.Actual))
 	}
 }

@@ -16,12 +16,12 @@ var ErrNotPersistent = errors.New("an in-memory node cannot write snapshots")
 // ErrBackupBusy is returned when too many backups are already open. It is shared and must not be
 // modified.
 var ErrBackupBusy = wire.NewError(wire.Busy,
-	"too many backups at the same time: try again when one of them has ended")
+	"too many concurrent backups: try again when one of them has finished")
 
 // ErrBackupGone is returned for a token that does not identify an open backup. It is shared and
 // must not be modified.
 var ErrBackupGone = wire.NewError(wire.NotFound,
-	"this backup is not open: it has ended, or was closed after a time without reads")
+	"this backup is not open: it has finished, or was closed after being idle")
 
 // ErrClosed is returned for requests that were still in progress when the node was closed.
 var ErrClosed = errors.New("the node is closed")

@@ -127,7 +127,7 @@ const maxApplyTime = 10 * time.Millisecond
 
 // errTakenOver aborts the iteration of a goroutine that the watchdog has replaced. That goroutine
 // must not access the loop again.
-var errTakenOver = errors.New("another goroutine runs the loop")
+var errTakenOver = errors.New("another goroutine has taken over the loop")
 
 // apply applies batches of committed entries until none are left or the deadline until (in ms) has
 // passed. It reports whether it applied any.

@@ -18,17 +18,17 @@ func TestSnapshot_ProposalHiddenInASnapshotIsUnknown(t *testing.T) {
 	b.work()
 	index := b.status().Last + 10
 	if !b.h.SnapshotArrived(nodeID(3), testGroup, 1, 3, term+1, index, term+1, voters(3)) {
-		t.Fatal("the snapshot is not taken")
+		t.Fatal("SnapshotArrived() = false, want true")
 	}
 	b.work()
 	if b.install == nil || b.install.Index != index {
-		t.Fatalf("to be installed: %+v", b.install)
+		t.Fatalf("requested install = %+v, want one at index %d", b.install, index)
 	}
 	b.h.Installed(testGroup, index, term+1)
 	b.appends(3, term+1, index, term+1, index+1, term+1)
 	b.work()
 	if !errors.Is(w.err, ErrUnknown) {
-		t.Errorf("answered %v", w.err)
+		t.Errorf("the proposal failed with %v, want ErrUnknown", w.err)
 	}
 }
 
@@ -55,15 +55,16 @@ func TestSnapshot_OfTwoSnapshotsThatArriveTogetherOneIsTaken(t *testing.T) {
 	b.work()
 	first := &Configuration{Index: 40, Voters: []uint64{1, 2}, nodes: voters(2).nodes}
 	if !b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, first) {
-		t.Error("the first is not taken")
+		t.Error("SnapshotArrived() = false for the first snapshot, want true")
 	}
 	if b.h.SnapshotArrived(nodeID(3), testGroup, 1, 3, 3, 45, 2, voters(3)) {
-		t.Error("the second is taken, too")
+		t.Error("SnapshotArrived() = true for the second snapshot, want false")
 	}
 	b.work()
 	b.h.Installed(testGroup, 50, 2)
 	if s := b.status(); s.Conf != first || s.Applied != 50 {
-		t.Errorf("applied %d with %+v", s.Applied, s.Conf)
+		t.Errorf("applied index = %d with configuration %+v, want 50 with the first snapshot's configuration",
+			s.Applied, s.Conf)
 	}
 }
 
@@ -72,11 +73,11 @@ func TestSnapshot_OfAnEarlierLeaderIsRefused(t *testing.T) {
 	b.appends(2, 5, 1, 1, 1, 5)
 	b.work()
 	if b.h.SnapshotArrived(nodeID(3), testGroup, 1, 3, 4, 50, 4, voters(3)) {
-		t.Error("taken")
+		t.Error("SnapshotArrived() = true for a snapshot from an earlier term, want false")
 	}
 	b.work()
 	if !b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 5, 60, 5, voters(3)) {
-		t.Error("one of the leader is not taken after it")
+		t.Error("SnapshotArrived() = false for the current leader's snapshot, want true")
 	}
 }
 
@@ -104,7 +105,8 @@ func TestSnapshot_ThatASnapshotReplacesAnotherHistoryIsRecordedFirst(t *testing.
 				continue
 			}
 			if len(recs) != 2 || recs[0].Type != RecordState || recs[1].Type != RecordReset || string(recs[1].Payload) != string(ResetRecord(1, 9, 4).Payload) {
-				t.Errorf("shortened %v: %+v", shortened, recs)
+				t.Errorf("truncated=%v: records = %+v, want a hard state and then a reset to index 9",
+					shortened, recs)
 			}
 		}
 	}

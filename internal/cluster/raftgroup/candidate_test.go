@@ -20,7 +20,7 @@ func candidate(t *testing.T) *byHand {
 			return b
 		}
 	}
-	t.Fatal("it does not want to stand for election")
+	t.Fatal("the replica did not send a pre-vote within 100 ticks")
 	return nil
 }
 
@@ -32,7 +32,7 @@ func candidate(t *testing.T) *byHand {
 func TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
 	b := candidate(t)
 	if asked := b.sent(raftpb.MsgVote); len(asked) > 0 {
-		t.Fatalf("it has asked for %d votes in a term that is not on disk", len(asked))
+		t.Fatalf("sent %d vote requests before the term was durable, want 0", len(asked))
 	}
 	recorded := false
 	for i := range b.records {
@@ -46,16 +46,16 @@ func TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
 		recorded = hard.Term == 2 && hard.Vote == 1
 	}
 	if !recorded {
-		t.Fatalf("its vote is not recorded: %+v", b.records)
+		t.Fatalf("records = %+v, want a hard state with a vote for replica 1 in term 2", b.records)
 	}
 	b.h.Persisted(b.h.batch)
 	b.work()
 	if asked := b.sent(raftpb.MsgVote); len(asked) != 2 || asked[0].GetTerm() != 2 {
-		t.Fatalf("asked: %v", asked)
+		t.Fatalf("vote requests = %v, want two for term 2", asked)
 	}
 	b.hear(newMessage(raftpb.MsgVoteResp, 3, 2))
 	if b.work(); !b.status().Leads {
-		t.Error("it does not lead by its own vote and another one")
+		t.Error("the replica is not the leader after receiving a majority of votes")
 	}
 }
 
@@ -70,7 +70,7 @@ func TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
 	b.h.Persisted(b.h.batch)
 	b.work()
 	if asked := b.sent(raftpb.MsgVote); len(asked) > 0 || b.status().Leader != 3 {
-		t.Errorf("it has asked for %d votes beside a leader: %+v", len(asked), b.status())
+		t.Errorf("sent %d vote requests with status %+v, want no requests and leader 3", len(asked), b.status())
 	}
 }
 
@@ -83,9 +83,9 @@ func TestCandidate_IsolatedReplicaKeepsItsTerm(t *testing.T) {
 		b.pass(50)
 	}
 	if now := b.status().Term; now != term {
-		t.Errorf("it has gone from term %d to %d alone", term, now)
+		t.Errorf("the isolated replica moved from term %d to %d, want no change", term, now)
 	}
 	if len(b.sent(raftpb.MsgPreVote)) == 0 {
-		t.Error("it does not ask whether it could win")
+		t.Error("the isolated replica sent no pre-vote requests")
 	}
 }

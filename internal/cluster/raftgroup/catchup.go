@@ -135,7 +135,7 @@ func (c *catchUp) fallBack(cause error) {
 	logger := r.host.o.Logger.With("group", r.group, "to", node, "index", c.sent+1)
 	switch {
 	case !errors.Is(cause, fs.ErrNotExist):
-		logger.Error("cannot read the log on disk, so a replica needs a snapshot", "err", cause,
+		logger.Error("cannot read the log from disk, so a replica needs a snapshot", "err", cause,
 			"do", "check this node's disk, and run BGREWRITEAOF here to replace the log before the next restart")
 		r.log.onDisk.dropBefore(c.sent + 1)
 	case c.sent > 0 && !p.explained:

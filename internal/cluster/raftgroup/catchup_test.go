@@ -74,7 +74,8 @@ func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 			b.work()
 		}
 		if probes := b.sent(raftpb.MsgApp); (len(probes) == 1 && probes[0].GetIndex() == 9) != wantsProbe {
-			t.Errorf("a follower that has applied %d of its 9 entries got %v", applied, probes)
+			t.Errorf("a follower that applied %d of its 9 entries received %v; want a probe at index 9: %t",
+				applied, probes, wantsProbe)
 		}
 	}
 }
@@ -123,7 +124,8 @@ func TestLoading_FollowerIsNotCaughtUpAndDoesNotLead(t *testing.T) {
 		b.work()
 		b.h.Progress(testGroup, func(p Progress) {
 			if transfers := b.status().Transferring; p.CaughtUp == step.loading || transfers == step.loading {
-				t.Errorf("after %+v: progress %+v, transferring %t", step, p, transfers)
+				t.Errorf("after reply %+v: progress = %+v, transferring = %t; want CaughtUp and a transfer "+
+					"only when not loading", step, p, transfers)
 			}
 		})
 	}

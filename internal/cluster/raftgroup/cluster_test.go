@@ -19,7 +19,7 @@ func TestGroup_ProposalIsAnsweredWhenItIsAppliedEverywhereItCounts(t *testing.T)
 	w.quiesce()
 	for _, n := range w.nodes {
 		if got := contents(n.machine.table)["k"]; tagOf(got) != o.tag {
-			t.Errorf("node %d holds %q", n.index, got)
+			t.Errorf("node %d has value %q, want the value with tag %v", n.index, got, o.tag)
 		}
 	}
 }
@@ -36,11 +36,11 @@ func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 	o := w.witness.put(l, "k", 10)
 	w.run(280)
 	if o.over {
-		t.Fatalf("answered with one disk: %v", o.err)
+		t.Fatalf("the write completed (error %v) while only the leader's disk was working", o.err)
 	}
 	w.run(300)
 	if !o.over || o.err != nil {
-		t.Fatalf("not acknowledged by then: %+v", o)
+		t.Fatalf("after the disks recovered, the outcome is %+v, want a success", o)
 	}
 }
 
@@ -54,16 +54,16 @@ func TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	read := w.witness.read(l)
 	w.run(5000)
 	if !errors.Is(o.err, ErrUnknown) || read.err == nil {
-		t.Fatalf("the write fails with %v, the read with %v", o.err, read.err)
+		t.Fatalf("write error = %v, read error = %v; want ErrUnknown and a non-nil error", o.err, read.err)
 	}
 	o = w.witness.put(w.mustLead(), "k", 10)
 	w.run(500)
 	if !o.over || o.err != nil {
-		t.Fatal("the majority does not go on")
+		t.Fatalf("write to the majority side: outcome is %+v, want a success", o)
 	}
 	w.quiesce()
 	if got := contents(l.machine.table)["k"]; tagOf(got) != o.tag {
-		t.Errorf("the old leader holds %q", got)
+		t.Errorf("the old leader has value %q, want the value with tag %v", got, o.tag)
 	}
 }
 
@@ -94,7 +94,8 @@ func TestGroup_LaggardGetsOnlyWhatItMissedWhileTheDiskHasIt(t *testing.T) {
 		gotSnapshot := lag.disk.files[len(lag.disk.files)-1].state.Index > 1
 		sent := w.leader().host.Stats().CatchUpBytes
 		if gotSnapshot != (event == "truncation") || (!gotSnapshot && (sent < missed/2 || sent > 2*missed)) {
-			t.Errorf("after %s: snapshot %t, and %d bytes from disk for %d missed", event, gotSnapshot, sent, missed)
+			t.Errorf("after %s: snapshot sent = %t, %d bytes sent from disk for %d missed; want a snapshot "+
+				"only after truncation, and otherwise about the missed bytes", event, gotSnapshot, sent, missed)
 		}
 	}
 }
@@ -141,7 +142,8 @@ func newIncrementer(w *world, number int) *incrementer {
 func (c *incrementer) work() {
 	if c.op != nil && c.op.over && c.op.err == nil {
 		if c.op.value != int64(c.seq) {
-			c.w.witness.fatalf("increment %d of %s gives %d", c.seq, c.key, c.op.value)
+			c.w.witness.fatalf("increment number %d of %s returned %d, want the two to be equal",
+				c.seq, c.key, c.op.value)
 		}
 		c.seq++
 		c.op = nil

@@ -176,7 +176,7 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 		next.nodes = append(next.nodes, added)
 	}
 	if d.Failed {
-		return nil, fmt.Errorf("index %d: a configuration change with a context that cannot be read", index)
+		return nil, fmt.Errorf("index %d: cannot decode the context of a configuration change", index)
 	}
 	next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return !next.Has(p.id) })
 	slices.SortFunc(next.nodes, replicaNode.compare)
@@ -231,11 +231,11 @@ func changeContext(revision uint64, added []replicaNode) []byte {
 func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 	var cc raftpb.ConfChangeV2
 	if err := proto.Unmarshal(e.Payload, &cc); err != nil {
-		return nil, fmt.Errorf("index %d: a configuration change that cannot be read: %w", e.Index, err)
+		return nil, fmt.Errorf("index %d: cannot decode configuration change: %w", e.Index, err)
 	}
 	changer, err := c.changer(e.Index)
 	if err != nil {
-		return nil, fmt.Errorf("index %d: the configuration before it makes no sense: %w", e.Index, err)
+		return nil, fmt.Errorf("index %d: the preceding configuration is invalid: %w", e.Index, err)
 	}
 	t := &changer.Tracker
 	autoLeave, entersJoint := cc.EnterJoint()
@@ -255,7 +255,7 @@ func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 		t.Config, t.Progress, err = changer.Simple(cc.Changes...)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("index %d: a configuration change that cannot be made: %w", e.Index, err)
+		return nil, fmt.Errorf("index %d: cannot apply configuration change: %w", e.Index, err)
 	}
 	return c.changed(e.Index, t.ConfState(), cc.GetContext())
 }
@@ -274,7 +274,7 @@ func (c *Configuration) check() error {
 	case err != nil:
 		return err
 	case len(c.Voters) == 0:
-		return errors.New("it has no voters")
+		return errors.New("the configuration has no voters")
 	}
 	return c.confState().Equivalent(changer.Tracker.ConfState())
 }

@@ -24,7 +24,7 @@ type Damage struct {
 // NewCorruptionCheck returns a CorruptionCheck for group. index is the highest index among the
 // group's corrupt snapshots, and mustReach has the same meaning as BaseSnapshot.MustReach.
 func NewDamage(group uint32, index, mustReach uint64) *Damage {
-	r := NewRecovery(group, BaseSnapshot{Index: index, Raft: true, Source: "the damaged snapshot", MustReach: mustReach})
+	r := NewRecovery(group, BaseSnapshot{Index: index, Raft: true, Source: "the corrupt snapshot", MustReach: mustReach})
 	r.anyTerm = true
 	return &Damage{r: r, index: index}
 }

@@ -20,12 +20,13 @@ func TestDeadline_OnlyVoterAnswersAlthoughItsSyncHangs(t *testing.T) {
 		w.turn(t, loop)
 	}
 	if took := w.now - start; !errors.Is(write.failed, ErrUnknown) || took < 1000 {
-		t.Fatalf("after %d ms, the write has the error %v; want ErrUnknown after a second", took, write.failed)
+		t.Fatalf("after %d ms, the write's error is %v; want ErrUnknown after one second", took, write.failed)
 	}
 	w.durable = w.pos
 	w.turn(t, loop)
 	if len(machine.applied) != 1 || write.done {
-		t.Errorf("applied: %v, second answer: %v; want one entry, and no second answer", machine.applied, write.done)
+		t.Errorf("applied entries = %v, Done called = %v; want one entry and no second notification",
+			machine.applied, write.done)
 	}
 }
 
@@ -71,11 +72,12 @@ func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 
 			for name, request := range map[string]waiter{"first write": first, "later write": later, "read": read} {
 				if request.failed == nil || request.done {
-					t.Errorf("%s hangs: the %s has the outcome %+v, want only a failure", method, name, request)
+					t.Errorf("%s hangs: the %s has outcome %+v, want only a failure", method, name, request)
 				}
 			}
 			if errors.Is(first.failed, ErrUnknown) != inLog || (len(machine.applied) == 1) != inLog {
-				t.Errorf("%s hangs: the first write fails with %q, and %v is applied; want unknown and applied: %v",
+				t.Errorf("%s hangs: the first write failed with %q and %v was applied; want ErrUnknown and "+
+					"an applied entry: %v",
 					method, first.failed, machine.applied, inLog)
 			}
 		})
@@ -103,7 +105,7 @@ func TestDeadline_ReadGetsOneAnswerIfACallWaitsForTheLog(t *testing.T) {
 		loop.Do(func() { _ = loop.prepare(1, 1) }) // as a meta group proposal would
 		w.turn(t, loop)
 		if waiting != 1 || completed != 1 {
-			t.Errorf("the reads have got %d and %d answers, want one each", waiting, completed)
+			t.Errorf("the reads were notified %d and %d times, want once each", waiting, completed)
 		}
 	})
 }

@@ -31,7 +31,7 @@ func (b *byHand) question() (round uint64) {
 	b.t.Helper()
 	asked := b.asked()
 	if len(asked) != 1 || asked[0].to != 2 {
-		b.t.Fatalf("asked: %v", nodesOf(asked))
+		b.t.Fatalf("requests were sent to nodes %v, want [2]", nodesOf(asked))
 	}
 	return asked[0].m.Seq
 }
@@ -49,7 +49,7 @@ func (b *byHand) answerTo(from, term, last uint64) roundEntry {
 	b.hearRound(int(from), 77, false, roundEntry{group: testGroup, to: 1, from: from, term: term, index: last})
 	sent := b.asked()
 	if len(sent) != 1 || !sent[0].m.Answer || len(sent[0].entries()) != 1 {
-		b.t.Fatalf("sent: %+v", sent)
+		b.t.Fatalf("sent rounds = %+v, want one response with one entry", sent)
 	}
 	return sent[0].entries()[0]
 }
@@ -61,12 +61,13 @@ func TestFollowerRead_WaitsForTheCommitIndexOfTheLeader(t *testing.T) {
 	b.appends(2, 2, 1, 1, 2, 2, 2)
 	b.work()
 	if now := b.r.c.Reads.LeaderTime.Load(); w.done || now != 0 {
-		t.Fatalf("with index 2 applied: %+v, and the leader's time is %d", w, now)
+		t.Fatalf("with index 2 applied: read = %+v, LeaderTime = %d; want a pending read and 0", w, now)
 	}
 	b.appends(2, 2, 3, 2, 3)
 	b.work()
 	if now := b.r.c.Reads.LeaderTime.Load(); !w.done || now != commitIs(3).time {
-		t.Errorf("with index 3 applied: %+v, and the leader's time is %d", w, now)
+		t.Errorf("with index 3 applied: read = %+v, LeaderTime = %d; want a completed read and %d",
+			w, now, commitIs(3).time)
 	}
 }
 
@@ -79,10 +80,10 @@ func TestFollowerRead_NeedsAQuestionThatWasSentAfterItsArrival(t *testing.T) {
 	next := b.question()
 	b.hearRound(2, round, true, commitIs(1))
 	if !first.done || second.done {
-		t.Fatalf("after the first answer: %+v, %+v", first, second)
+		t.Fatalf("after the first response: reads = %+v, %+v; want only the first to be done", first, second)
 	}
 	if b.hearRound(2, next, true, commitIs(1)); !second.done {
-		t.Errorf("after the second answer: %+v", second)
+		t.Errorf("after the second response: read = %+v, want it done", second)
 	}
 }
 
@@ -113,10 +114,10 @@ func TestFollowerRead_LeaderAnswersWithoutARound(t *testing.T) {
 	s := b.status()
 	want := roundEntry{group: testGroup, to: 3, from: 1, term: s.Term, index: s.Commit, time: leaderClock}
 	if got := b.answerTo(3, s.Term, 1); got != want {
-		t.Errorf("%+v, want %+v", got, want)
+		t.Errorf("response = %+v, want %+v", got, want)
 	}
 	if shared := b.r.c.Reads.Commit.Load(); shared != s.Commit {
-		t.Errorf("readers with a lease see the commit index %d, want %d", shared, s.Commit)
+		t.Errorf("the shared commit index is %d, want %d", shared, s.Commit)
 	}
 }
 
@@ -125,9 +126,9 @@ func TestFollowerRead_SpareGetsItsEntriesWithTheAnswer(t *testing.T) {
 	b.leadWithSpare()
 	b.write("v")
 	b.acksOf(2)
-	b.expectEntries("before it asks", 1, 0)
+	b.expectEntries("before the read request", 1, 0)
 	b.answerTo(3, b.status().Term, b.status().Last-1)
-	b.expectEntries("with the answer", 0, 1)
+	b.expectEntries("with the response", 0, 1)
 }
 
 // The next five tests cover the pitfalls in the Raft library that docs/decisions/0091 lists as
@@ -147,25 +148,25 @@ func TestFollowerRead_AnswerCountsOnlyInItsTerm(t *testing.T) {
 		e := commitIs(1)
 		change(&e)
 		if b.hearRound(2, b.question(), true, e); w.done {
-			t.Errorf("the follower takes an answer with %s", name)
+			t.Errorf("the follower accepted a response with %s", name)
 		}
 	}
 
 	b := leaderOf(t, voters(3))
 	term := b.status().Term
 	if e := b.answerTo(3, term+1, 1); e.index != 0 {
-		t.Errorf("the leader answers a follower of a later term: %+v", e)
+		t.Errorf("response to a follower in a later term = %+v, want a rejection (index 0)", e)
 	}
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1))
 	b.work()
 	if e := b.answerTo(3, term, 1); e.index != 0 {
-		t.Errorf("a deposed leader answers: %+v", e)
+		t.Errorf("response from a deposed leader = %+v, want a rejection (index 0)", e)
 	}
 
 	withoutTerm := newMessage(raftpb.MsgReadIndexResp, 2, 0)
 	withoutTerm.Entries = []*raftpb.Entry{{Data: make([]byte, 8)}}
 	if err := DecodeMessages(AppendMessage(nil, testGroup, withoutTerm), func(*Message) {}); err == nil {
-		t.Error("Raft's own answer is taken without a term")
+		t.Error("DecodeMessages() accepted a MsgReadIndexResp without a term")
 	}
 }
 
@@ -176,7 +177,7 @@ func TestFollowerRead_ReadWithoutAnAnswerIsRefused(t *testing.T) {
 	b.hear(newMessage(raftpb.MsgHeartbeat, 9, 2))
 	b.work()
 	if w := b.readAtFollower(); !errors.Is(w.err, ErrNotLeader) || len(b.asked()) > 0 {
-		t.Errorf("with a leader outside of the configuration: %+v", w)
+		t.Errorf("with a leader outside the configuration: read = %+v, want ErrNotLeader without a request", w)
 	}
 
 	b = followerOf(t, voters(3))
@@ -186,7 +187,7 @@ func TestFollowerRead_ReadWithoutAnAnswerIsRefused(t *testing.T) {
 		b.pass(50)
 	}
 	if !errors.Is(w.err, ErrNotLeader) || b.h.Stats().ReadsPending != 0 {
-		t.Errorf("after its question was lost: %+v", w)
+		t.Errorf("after the request was lost: read = %+v, want ErrNotLeader and no pending reads", w)
 	}
 }
 
@@ -199,20 +200,20 @@ func TestFollowerRead_FollowerThatLagsIsRefused(t *testing.T) {
 	}
 	s := b.status()
 	if e := b.answerTo(3, s.Term, s.Commit-2); e.index != s.Commit {
-		t.Errorf("a follower that lacks little: %+v", e)
+		t.Errorf("response to a slightly lagging follower = %+v, want index %d", e, s.Commit)
 	}
 	if e := b.answerTo(3, s.Term, s.Commit-3); e.index != 0 {
-		t.Errorf("a follower that lacks much: %+v", e)
+		t.Errorf("response to a follower that is far behind = %+v, want a rejection (index 0)", e)
 	}
 	b.r.log.compact(s.Commit)
 	if e := b.answerTo(3, s.Term, s.Commit-1); e.index != 0 {
-		t.Errorf("a follower that needs a snapshot: %+v", e)
+		t.Errorf("response to a follower that needs a snapshot = %+v, want a rejection (index 0)", e)
 	}
 
 	b = followerOf(t, voters(3))
 	w := b.readAtFollower()
 	if b.hearRound(2, b.question(), true, commitIs(0)); w.done || !errors.Is(w.err, ErrNotLeader) {
-		t.Errorf("after the refusal: %+v", w)
+		t.Errorf("after the leader's rejection: read = %+v, want ErrNotLeader", w)
 	}
 }
 
@@ -228,7 +229,7 @@ func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
 		b := leaderOf(t, voters(3))
 		b.r.conf = conf
 		if e := b.answerTo(2, b.status().Term, 1); e.index != 0 {
-			t.Errorf("%s: the answer is %+v, want a refusal (index 0)", name, e)
+			t.Errorf("%s: response = %+v, want a rejection (index 0)", name, e)
 		}
 	}
 
@@ -237,10 +238,10 @@ func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
 	ask.Entries = []*raftpb.Entry{{Data: make([]byte, 8)}}
 	b.hear(ask)
 	if b.work(); len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
-		t.Error("Raft answers before a majority has confirmed its leader")
+		t.Error("Raft sent a MsgReadIndexResp before a quorum confirmed the leader")
 	}
 	if b.beat(); len(b.sent(raftpb.MsgReadIndexResp)) != 1 {
-		t.Error("Raft does not answer after the confirmation")
+		t.Error("Raft did not send one MsgReadIndexResp after a quorum confirmed the leader")
 	}
 }
 
@@ -250,10 +251,10 @@ func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
 func TestFollowerRead_NothingFromBeforeARestartCounts(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	if e := b.answerTo(3, b.lead(), 1); e.index != 0 {
-		t.Errorf("the leader answers before it has committed in its term: %+v", e)
+		t.Errorf("response from a leader that has not committed in its term = %+v, want a rejection (index 0)", e)
 	}
 	if !b.h.raftConfig(b.r).StepDownOnRemoval {
-		t.Error("a leader that was removed would go on answering")
+		t.Error("StepDownOnRemoval is not set, so a removed leader would keep serving reads")
 	}
 
 	b = followerOf(t, voters(3))
@@ -261,10 +262,10 @@ func TestFollowerRead_NothingFromBeforeARestartCounts(t *testing.T) {
 	round := b.question()
 	for _, other := range []uint64{round - 1, round + 1000} {
 		if b.hearRound(2, other, true, commitIs(1)); w.done {
-			t.Errorf("round %d takes the answer to round %d", round, other)
+			t.Errorf("round %d accepted the response to round %d", round, other)
 		}
 	}
 	if h := NewHost(Options{Seed: 5000}, 0); h.rounds.newest != 5000 {
-		t.Errorf("the rounds of a new process begin at %d, not at its seed", h.rounds.newest)
+		t.Errorf("a new host's rounds start at %d, want its seed 5000", h.rounds.newest)
 	}
 }

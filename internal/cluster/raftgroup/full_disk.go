@@ -136,7 +136,8 @@ func (k *Disks) Refusal(conf *Configuration) error {
 	case most && !k.Full:
 		return nil
 	case most && k.FullMs < k.TransferMs:
-		return wal.BusyError("the leader's disk is full, and another node is taking over; try again, and free space")
+		return wal.BusyError("the leader's disk is full and another node is taking over; try again, and " +
+			"free up disk space")
 	}
 	return wal.ErrNoSpace
 }

@@ -17,7 +17,7 @@ func TestFullDisk_LargeWriteMakesANodeFullOnlyIfAnotherCanTakeIt(t *testing.T) {
 		w.turn(t, loop)
 		w.turn(t, loop)
 		if loop.full != wantFull {
-			t.Errorf("after the refusal %q, full is %v, want %v", refusal, loop.full, wantFull)
+			t.Errorf("after rejecting the write with %q, full = %v, want %v", refusal, loop.full, wantFull)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func within(t *testing.T, ceiling int, fn func()) {
 	fn()
 	runtime.ReadMemStats(&after)
 	if got := after.TotalAlloc - before.TotalAlloc; got > uint64(ceiling) {
-		t.Fatalf("allocated %d bytes, the ceiling is %d", got, ceiling)
+		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
 	}
 }
 
@@ -84,14 +84,15 @@ func FuzzMessages(f *testing.F) {
 			err = DecodeMessages(frame, func(m *Message) { messages = append(messages, m) })
 		})
 		if err != nil && !errors.Is(err, ErrMessage) {
-			t.Fatalf("an error of another kind: %v", err)
+			t.Fatalf("DecodeMessages() = %v, want nil or ErrMessage", err)
 		}
 		for _, m := range messages {
 			if m.Round != nil {
 				again := appendRound(nil, m.Round.Seq, m.Round.Answer, m.Round.body)
 				if err := DecodeMessages(again, func(other *Message) {
 					if q := other.Round; q == nil || q.Seq != m.Round.Seq || q.Answer != m.Round.Answer || !bytes.Equal(q.body, m.Round.body) {
-						t.Fatalf("encoded %x, decoded %+v", again, other)
+						t.Fatalf("round encoded as %x was decoded as %+v, which differs from the original",
+							again, other)
 					}
 				}); err != nil {
 					t.Fatal(err)
@@ -99,17 +100,17 @@ func FuzzMessages(f *testing.F) {
 				continue
 			}
 			if !isValid(m.Raft) || !isPeerMessage(m.Raft.GetType()) {
-				t.Fatalf("not to be stepped: %v", m.Raft)
+				t.Fatalf("DecodeMessages() accepted a message that is unsafe to pass to Raft: %v", m.Raft)
 			}
 			again := AppendMessage(nil, m.Group, m.Raft)
 			n := 0
 			if err := DecodeMessages(again, func(other *Message) {
 				n++
 				if got := AppendMessage(nil, other.Group, other.Raft); !bytes.Equal(got, again) {
-					t.Fatalf("encoded %x, decoded and encoded %x", again, got)
+					t.Fatalf("message encoded as %x was re-encoded as %x, want the same bytes", again, got)
 				}
 			}); err != nil || n != 1 {
-				t.Fatalf("%d messages, %v", n, err)
+				t.Fatalf("decoding the re-encoded message returned %d messages and error %v, want 1 and nil", n, err)
 			}
 		}
 	})
@@ -121,7 +122,7 @@ func TestDecode_EveryKindOfMessageThatTravelsIsTaken(t *testing.T) {
 	for _, frame := range someMessages() {
 		n := 0
 		if err := DecodeMessages(frame, func(*Message) { n++ }); err != nil || n != 1 {
-			t.Errorf("%x: %d messages, %v", frame, n, err)
+			t.Errorf("decoding %x returned %d messages and error %v, want 1 and nil", frame, n, err)
 		}
 	}
 }

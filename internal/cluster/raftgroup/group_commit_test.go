@@ -11,28 +11,29 @@ func TestCrowd_WaitsForASyncAndAFewDoNot(t *testing.T) {
 		}
 	}
 	if c.shouldDelay(true, false) {
-		t.Error("the first proposals wait")
+		t.Error("shouldDelay() = true before any fsync, want false")
 	}
 	rounds(100, 16-1)
 	if c.shouldDelay(true, false) {
-		t.Errorf("%d writers wait", 16-1)
+		t.Errorf("shouldDelay() = true with %d writers, want false", 16-1)
 	}
 	rounds(1, 300)
 	if !c.shouldDelay(true, false) {
-		t.Error("300 writers do not wait")
+		t.Error("shouldDelay() = false with 300 writers, want true")
 	}
 	if c.shouldDelay(false, false) {
-		t.Error("they wait though nothing is being synced")
+		t.Error("shouldDelay() = true with no fsync in progress, want false")
 	}
 	if c.shouldDelay(true, true) {
-		t.Error("they wait for longer than a tick")
+		t.Error("shouldDelay() = true when a tick is due, want false")
 	}
 	rounds(2, 0)
 	if !c.shouldDelay(true, false) {
-		t.Error("two rounds without proposals, as of a leader among followers, end a crowd of 300")
+		t.Error("shouldDelay() = false after 300 writers and two fsyncs without proposals, want true")
 	}
 	rounds(40, 3)
 	if c.shouldDelay(true, false) {
-		t.Errorf("three writers wait long after the crowd has gone: it counts as %d", c.perSync)
+		t.Errorf("shouldDelay() = true long after the load dropped to 3 writers (perSync = "+
+			"%d), want false", c.perSync)
 	}
 }

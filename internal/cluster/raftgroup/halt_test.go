@@ -56,25 +56,25 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 	}{
 		{"the same entries again",
 			appendFrom3(msgApp{term: 3, prev: 1, prevTerm: 1, commit: 4, entryTerms: []uint64{2, 2, 2, 3}}), false},
-		{"another uncommitted entry",
+		{"a different uncommitted entry",
 			appendFrom3(msgApp{term: 3, prev: 4, prevTerm: 2, commit: 4, entryTerms: []uint64{3}}), false},
-		{"a leader of an earlier term",
+		{"a leader from an earlier term",
 			appendFrom3(msgApp{term: 1, prev: 1, prevTerm: 1, commit: 1, entryTerms: []uint64{1, 1}}), false},
-		{"another committed entry",
+		{"a different committed entry",
 			appendFrom3(msgApp{term: 3, prev: 3, prevTerm: 2, commit: 4, entryTerms: []uint64{3}}), true},
-		{"another entry before the append",
+		{"a different entry before the append",
 			appendFrom3(msgApp{term: 3, prev: 3, prevTerm: 3, commit: 4}), true},
 		{"an older term after the committed entries",
 			appendFrom3(msgApp{term: 3, prev: 9, prevTerm: 1, commit: 4}), true},
 		{"the same timeline", withLineage(branch{Timeline: 7, From: 2}, branch{Timeline: 8, From: 5}), false},
-		{"a leader that has applied less", withLineage(branch{Timeline: 1}), false},
-		{"a lineage that starts later", withLineage(branch{Timeline: 8, From: 9}), false},
+		{"a leader that has applied fewer entries", withLineage(branch{Timeline: 1}), false},
+		{"a timeline history that starts later", withLineage(branch{Timeline: 8, From: 9}), false},
 		{"the same term on another timeline", withLineage(branch{Timeline: 1}, branch{Timeline: 8, From: 2}), true},
-		{"a snapshot of this history", func(b *byHand) {
+		{"a snapshot from the same history", func(b *byHand) {
 			b.h.CheckSnapshot(testGroup, 3, 20, 3,
 				fixedHistory{{Timeline: 7, From: 2}, {Timeline: 8, From: 5}}.Summary())
 		}, false},
-		{"a snapshot of another history", func(b *byHand) {
+		{"a snapshot from a different history", func(b *byHand) {
 			b.h.CheckSnapshot(testGroup, 3, 20, 3, fixedHistory{{Timeline: 1}, {Timeline: 8, From: 4}}.Summary())
 		}, true},
 	} {
@@ -82,7 +82,7 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 		test.event(b)
 		b.work()
 		if got := b.status().Halted; got != test.halts {
-			t.Errorf("%s: halted is %v, want %v", test.name, got, test.halts)
+			t.Errorf("%s: Halted = %v, want %v", test.name, got, test.halts)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestHalt_AppendWithAnOutdatedSummaryIsNotAcknowledged(t *testing.T) {
 		b.hear(m)
 		b.work()
 		if got := len(b.sent(raftpb.MsgAppResp)); got != wantAnswers {
-			t.Errorf("an append with commit index %d gets %d answers, want %d", commit, got, wantAnswers)
+			t.Errorf("an append with commit index %d received %d responses, want %d", commit, got, wantAnswers)
 		}
 	}
 }
@@ -115,10 +115,10 @@ func TestHalt_ReplicaSendsAndStoresNothing(t *testing.T) {
 	b.hear(newMessage(raftpb.MsgVote, 3, 9))
 	b.work()
 	if b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 9, 20, 9, voters(3)) {
-		t.Error("the replica accepts a snapshot")
+		t.Error("SnapshotArrived() = true on a halted replica, want false")
 	}
 	if len(b.out) != 0 || len(b.records) != 0 {
-		t.Errorf("the replica sends %v and stores %v, want nothing", b.out, b.records)
+		t.Errorf("the halted replica sent %v and stored %v, want nothing", b.out, b.records)
 	}
 }
 
@@ -135,6 +135,6 @@ func TestLeader_SendsItsLineageUntilAFollowerHasAcceptedAnAppend(t *testing.T) {
 		hasLineage[m.GetTo()] = m.Context != nil
 	}
 	if len(hasLineage) != 2 || hasLineage[2] || !hasLineage[3] {
-		t.Errorf("appends with a lineage, by recipient: %v, want map[2:false 3:true]", hasLineage)
+		t.Errorf("appends with a history summary, by recipient = %v, want map[2:false 3:true]", hasLineage)
 	}
 }

@@ -32,7 +32,7 @@ func handedOver(t *testing.T, transfer bool) (b *byHand, term uint64, read, writ
 	b.hear(vote)
 	b.work()
 	if s := b.status(); s.Leads || s.Leader != 0 {
-		t.Fatalf("it has not given its vote: %+v", s)
+		t.Fatalf("Status() = %+v, want no known leader after the vote", s)
 	}
 	return b, term, read, write
 }
@@ -41,11 +41,12 @@ func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) 
 	b, term, read, write := handedOver(t, true)
 	late := new(told)
 	if !b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "late"), Waiter: late}) {
-		t.Error("a proposal is refused while nobody is known to lead")
+		t.Error("Propose() = false while no leader is known, want true")
 	}
 	b.work()
 	if read.err != nil || write.err != nil || late.err != nil {
-		t.Fatalf("refused before the next leader is known: read %v, writes %v and %v", read.err, write.err, late.err)
+		t.Fatalf("requests failed before the next leader was known: read %v, writes %v and %v",
+			read.err, write.err, late.err)
 	}
 
 	b.out = nil
@@ -53,14 +54,14 @@ func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) 
 	b.work()
 	b.h.Redirect(testGroup)
 	if !errors.Is(write.err, ErrNotLeader) || !errors.Is(late.err, ErrNotLeader) {
-		t.Errorf("the writes are not sent on at once: %v and %v", write.err, late.err)
+		t.Errorf("after Redirect, the write errors are %v and %v, want ErrNotLeader", write.err, late.err)
 	}
 	if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "later")}) {
-		t.Error("a proposal is taken although another replica leads")
+		t.Error("Propose() = true while another replica is the leader, want false")
 	}
 	asked := b.sent(raftpb.MsgReadIndex)
 	if len(asked) != 1 || asked[0].GetTo() != 2 {
-		t.Fatalf("the next leader is not asked for leave to read: %v", asked)
+		t.Fatalf("ReadIndex requests = %v, want one to the new leader", asked)
 	}
 	answer := newMessage(raftpb.MsgReadIndexResp, 2, term+1)
 	answer.Index = proto.Uint64(b.status().Applied)
@@ -68,7 +69,8 @@ func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) 
 	b.hear(answer)
 	b.work()
 	if !read.done || read.err != nil || b.hasLease() {
-		t.Errorf("the read: done %v, err %v, lease %v", read.done, read.err, b.hasLease())
+		t.Errorf("read done = %v, error = %v, lease = %v; want a successful read and no lease",
+			read.done, read.err, b.hasLease())
 	}
 }
 
@@ -76,13 +78,13 @@ func TestHandOver_ReadThatWaitsForTheNextLeaderDoesNotWaitForEver(t *testing.T) 
 	b, _, read, _ := handedOver(t, true)
 	b.pass(700)
 	if read.err == nil {
-		t.Error("a read still waits an election time-out after it came")
+		t.Error("the read is still pending after an election timeout")
 	}
 }
 
 func TestHandOver_LeadershipLostWithoutATransferFailsReadsImmediately(t *testing.T) {
 	_, _, read, _ := handedOver(t, false)
 	if !errors.Is(read.err, ErrNotLeader) {
-		t.Errorf("the read: done %v, err %v", read.done, read.err)
+		t.Errorf("read done = %v, error = %v; want ErrNotLeader", read.done, read.err)
 	}
 }

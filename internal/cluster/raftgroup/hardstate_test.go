@@ -22,11 +22,12 @@ func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *
 	}
 	records = append(records, fx.Records...)
 	if len(records) == 0 {
-		t.Fatal("no record of the hard state")
+		t.Fatal("no hard state was recorded")
 	}
 	for _, rec := range records {
 		if rec.Type == RecordState && rec.Term < snapshotTerm {
-			t.Errorf("a hard state of term %d after a snapshot of term %d", rec.Term, snapshotTerm)
+			t.Errorf("recorded a hard state with term %d, want at least the snapshot's term %d",
+				rec.Term, snapshotTerm)
 		}
 	}
 }
@@ -47,7 +48,7 @@ func TestHardState_EntryOnDiskImpliesTheConfigurationInWhichItWasAppended(t *tes
 	}
 	b.work()
 	if !b.status().Conf.Has(2) {
-		t.Fatalf("it is not taken in: %+v", b.conf)
+		t.Fatalf("configuration = %+v, want it to include replica 2", b.conf)
 	}
 	for round := range 3 {
 		propose()
@@ -61,7 +62,8 @@ func TestHardState_EntryOnDiskImpliesTheConfigurationInWhichItWasAppended(t *tes
 		}
 		// Everything before the last entry had been applied when that entry was appended.
 		if hard, _ := rec.Raft(); hard.Commit != last-1 {
-			t.Errorf("round %d: the log reaches index %d and says that %d is committed", round, last, hard.Commit)
+			t.Errorf("round %d: the log ends at index %d with commit index %d, want %d",
+				round, last, hard.Commit, last-1)
 		}
 	}
 }

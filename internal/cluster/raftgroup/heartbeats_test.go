@@ -44,12 +44,14 @@ func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
 			at = append(at, tick)
 		}
 		if sent > 0 && answers < others {
-			t.Errorf("tick %d: %d heartbeats and %d answers", tick, sent, answers)
+			t.Errorf("tick %d: sent %d heartbeats with %d responses, want at least %d responses",
+				tick, sent, answers, others)
 		}
 		beats += sent
 	}
 	if beats != 2*10 || len(at) != 10 || slices.ContainsFunc(at, func(tick int) bool { return tick%2 != at[0]%2 }) {
-		t.Errorf("%d heartbeats to two nodes in 20 ticks, and something was sent with the ticks %v", beats, at)
+		t.Errorf("sent %d heartbeats in 20 ticks, with messages on ticks %v; want 20, on "+
+			"every second tick", beats, at)
 	}
 }
 
@@ -66,21 +68,21 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 	beat := raftpb.MsgHeartbeat
 	answer := raftpb.MsgHeartbeatResp
 	if !onlyHeartbeats(frame(beat, answer, beat)) {
-		t.Error("heartbeats and answers do not wait")
+		t.Error("onlyHeartbeats() = false for heartbeats and responses, want true")
 	}
 	read := newMessage(beat, 2, 5)
 	read.Context = make([]byte, 8)
 	for name, b := range map[string][]byte{
-		"an append among them":         frame(beat, raftpb.MsgApp, beat),
-		"a vote":                       frame(raftpb.MsgVote),
-		"a heartbeat that confirms":    AppendMessage(nil, 1, read),
-		"a frame that is cut off":      frame(beat, beat)[:20],
-		"garbage":                      bytes.Repeat([]byte{0xff}, 20),
-		"a length without a message":   {1, 0, 0, 0, 0x80},
-		"a question about other reads": appendRound(nil, 7, false, nil),
+		"a frame that includes an append":  frame(beat, raftpb.MsgApp, beat),
+		"a vote":                           frame(raftpb.MsgVote),
+		"a heartbeat that confirms a read": AppendMessage(nil, 1, read),
+		"a truncated frame":                frame(beat, beat)[:20],
+		"garbage":                          bytes.Repeat([]byte{0xff}, 20),
+		"a length without a message":       {1, 0, 0, 0, 0x80},
+		"a read round request":             appendRound(nil, 7, false, nil),
 	} {
 		if onlyHeartbeats(b) {
-			t.Errorf("%s waits", name)
+			t.Errorf("onlyHeartbeats() = true for %s, want false", name)
 		}
 	}
 }
@@ -123,12 +125,13 @@ func TestHeartbeats_FewerAreRegularAndKeepReplicasActive(t *testing.T) {
 		at := heartbeatTicks(b, func() {
 			b.h.Progress(testGroup, func(p Progress) {
 				if !p.CaughtUp {
-					t.Fatalf("replica %d does not count as caught up", p.ID)
+					t.Fatalf("CaughtUp = false for replica %d, want true", p.ID)
 				}
 			})
 		})
 		if !isEvery(4, at[2]) || !isEvery(4, at[3]) || !isEvery(20, at[4]) || !b.status().Leads {
-			t.Errorf("heartbeats with the ticks %v; leads: %v", at, b.status().Leads)
+			t.Errorf("heartbeat ticks = %v, leader = %v; want every 4th tick for voters, every 20th for "+
+				"the learner, and true", at, b.status().Leads)
 		}
 	}
 }
@@ -141,6 +144,6 @@ func TestHeartbeats_LearnerThatLacksEntriesGetsAsManyAsAVoter(t *testing.T) {
 	b.lead()
 	b.acksOf(2, 3)
 	if at := heartbeatTicks(b, func() {}); !isEvery(4, at[4]) {
-		t.Errorf("heartbeats with the ticks %v", at[4])
+		t.Errorf("heartbeat ticks for the learner = %v, want every 4th tick", at[4])
 	}
 }

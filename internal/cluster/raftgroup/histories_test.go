@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", suite.Size(20, 60), "how many random histories of a group to run")
-	firstSeed = flag.Uint64("seed", 0, "the first of them")
+	seeds     = flag.Int("seeds", suite.Size(20, 60), "number of random histories to run")
+	firstSeed = flag.Uint64("seed", 0, "seed of the first random history")
 )
 
 // TestGroup_KeepsItsPromisesInRandomHistories runs a group under random network, disk and clock
@@ -45,10 +45,10 @@ func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
 		changes += int(h.w.admin.reported.Index)
 		snapshots += h.installed()
 	}
-	t.Logf("%d writes acknowledged, %d of unknown outcome, %d reads, %d under leases, %d snapshots installed",
+	t.Logf("%d writes acknowledged, %d with unknown outcome, %d reads, %d lease reads, %d snapshots installed",
 		sum.acknowledged, sum.unknown, sum.reads, sum.leaseReads, snapshots)
 	if sum.acknowledged == 0 || sum.unknown == 0 || sum.reads == 0 || sum.leaseReads == 0 || snapshots == 0 || changes == 0 {
-		t.Error("the histories do not reach what they are to test")
+		t.Error("insufficient coverage: want at least one of each logged event, and a membership change")
 	}
 }
 
@@ -229,7 +229,7 @@ func (h *randomHistory) run() {
 	w.quiesce()
 	for _, c := range h.clients { // check liveness
 		seq := c.seq
-		w.until("a client is answered", func() bool { c.work(); return c.seq > seq })
+		w.until("a client's increment succeeds", func() bool { c.work(); return c.seq > seq })
 	}
 }
 

@@ -112,7 +112,7 @@ func (h *Host) raftConfig(r *replica) *raft.Config {
 // Add adds a replica to the host. The replica may be new or recovered after a restart.
 func (h *Host) Add(c RaftConfig) error {
 	if h.replicas[c.Group] != nil {
-		return fmt.Errorf("group %d has a replica here already", c.Group)
+		return fmt.Errorf("group %d already has a replica on this node", c.Group)
 	}
 	r, err := newReplica(h, c)
 	if err != nil {

@@ -71,7 +71,8 @@ func (r *replica) checkCommitProgress() {
 		if other.id != r.id && r.conf.votes(other.id) {
 			h.beginPause()
 			h.logger.Warningf(
-				"group %d: nothing was committed for %d ms, although the others answer: another replica should lead",
+				"group %d: nothing was committed for %d ms although the others are responding; "+
+					"stepping down as leader",
 				r.group, h.now-r.progress.changedAt)
 			r.enterTerm(r.term + 1)
 			return

@@ -26,37 +26,37 @@ func TestLeader_ThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime(t *testin
 		b.ack()
 		b.deafen(2 * impededMs)
 		if !b.status().Leads || b.h.Impeded() {
-			t.Fatal("it gives up although there is nothing to commit")
+			t.Fatal("the leader stepped down although it had nothing to commit")
 		}
 		if !b.h.Propose(Proposal{Group: testGroup, Entry: make([]byte, 16)}) {
-			t.Fatal("it does not lead")
+			t.Fatal("Propose() = false on the leader, want true")
 		}
 		b.deafen(impededMs / 2)
 		if !b.status().Leads {
-			t.Fatal("it gives up too early")
+			t.Fatal("the leader stepped down before impededMs had passed")
 		}
 		for end := b.now + impededMs; b.status().Leads && b.now < end; {
 			b.deafen(50)
 		}
 		if b.status().Leads || !b.h.Impeded() {
-			t.Fatal("it leads on, and nothing can be committed")
+			t.Fatal("the leader did not step down and pause although it cannot commit")
 		}
 		b.out = nil
 		b.deafen(leaderlessMs - 100)
 		if slices.ContainsFunc(b.out, isPreVote) {
-			t.Fatal("it stands for election before the others had their chance")
+			t.Fatal("the replica campaigned before the other replicas had time to elect a leader")
 		}
 		b.deafen(leaderlessMs)
 		if !slices.ContainsFunc(b.out, isPreVote) {
-			t.Fatal("nobody else leads, but it does not stand for election")
+			t.Fatal("the replica did not campaign although the group remained leaderless")
 		}
 		b.deafen(pause - 2*leaderlessMs - 500)
 		if !b.h.Impeded() {
-			t.Fatalf("a pause of %d ms ends early", pause)
+			t.Fatalf("Impeded() = false before the end of a %d ms pause, want true", pause)
 		}
 		b.deafen(4 * impededMs)
 		if b.h.Impeded() {
-			t.Fatalf("a pause of %d ms does not end", pause)
+			t.Fatalf("Impeded() = true after the end of a %d ms pause, want false", pause)
 		}
 	}
 }
@@ -77,6 +77,6 @@ func TestLeader_ThatCannotCommitWaitsWhileTheOthersSplitTheirVotes(t *testing.T)
 		b.work()
 	}
 	if slices.ContainsFunc(b.out, isPreVote) {
-		t.Error("it stands for election although another replica can be elected")
+		t.Error("the replica campaigned although another replica is electable")
 	}
 }

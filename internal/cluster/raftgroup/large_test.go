@@ -19,7 +19,7 @@ func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
 	b.out = nil
 	entry := make([]byte, 2*largeEntry)
 	if !b.h.Propose(Proposal{Group: 1, Entry: entry}) {
-		t.Fatal("not the leader")
+		t.Fatal("Propose() = false on the leader, want true")
 	}
 	b.work()
 	appends := func() (n int) {
@@ -35,12 +35,12 @@ func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
 		answer()
 	}
 	if n := appends(); n != 1 {
-		t.Errorf("sent %d times while it was under way", n)
+		t.Errorf("the append was sent %d times while in flight, want 1", n)
 	}
 	b.h.Unreachable(nodeID(2)) // the append is lost with the connection
 	answer()
 	if n := appends(); n != 2 {
-		t.Errorf("sent %d times after it was lost once", n)
+		t.Errorf("the append was sent %d times after one loss, want 2", n)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestPropose_ReturnsAnOwnedEntryOnlyAfterRaftHasCopiedIt(t *testing.T) {
 		return len(m.GetEntries()) == 1 && bytes.Equal(m.GetEntries()[0].GetData(), want)
 	})
 	if !sent {
-		t.Error("no follower got the entry that was proposed")
+		t.Error("the proposed entry was not sent intact to any follower")
 	}
 	if next := buffers.Get(len(want)); &next[:1][0] != &entry[0] {
 		t.Error("the entry's buffer was not returned to the pool")

@@ -28,7 +28,7 @@ func leaseHolder(t *testing.T) *byHand {
 	t.Helper()
 	b := leaderOf(t, voters(3))
 	if b.yes(b.startRound()); !b.hasLease() {
-		t.Fatal("a confirmed round gave no lease")
+		t.Fatal("the leader has no lease after a confirmed round")
 	}
 	return b
 }
@@ -128,10 +128,10 @@ func TestLease_IsLostWhenAnotherLeaderBecomesPossible(t *testing.T) {
 		unanswered := b.startRound()
 		event(b)
 		if b.work(); b.hasLease() {
-			t.Errorf("%s, but the lease remains", name)
+			t.Errorf("%s, but it still holds the lease", name)
 		}
 		if b.yes(unanswered); b.hasLease() {
-			t.Errorf("%s, but a late answer gives a new lease", name)
+			t.Errorf("%s, but a late response granted a new lease", name)
 		}
 	}
 }
@@ -162,11 +162,11 @@ func TestLease_CountsFromTheQuestionOnBothClocks(t *testing.T) {
 		elapsed Instant // between the request and the response
 		want    bool
 	}{
-		{"a slow answer", Instant{leaseMs - 1, leaseMs - 1}, true},
-		{"an answer that is too slow", Instant{leaseMs, leaseMs}, false},
-		{"a wall clock that stands still", Instant{leaseMs, 0}, false},
+		{"a slow response", Instant{leaseMs - 1, leaseMs - 1}, true},
+		{"a response that is too slow", Instant{leaseMs, leaseMs}, false},
+		{"a stopped wall clock", Instant{leaseMs, 0}, false},
 		{"a suspended machine", Instant{1, 2000}, false},
-		{"a wall clock that is set back", Instant{1, -2000}, false},
+		{"a backward wall clock jump", Instant{1, -2000}, false},
 	} {
 		b := leaderOf(t, voters(3))
 		q := b.startRound()
@@ -201,7 +201,8 @@ func TestLease_IsRenewedOnlyWhileItIsUsed(t *testing.T) {
 		holds := b.h.LeaseEnd(testGroup) > b.now
 		idleMs := b.now - lastRead
 		if (idleMs <= renewForMs && !holds) || (idleMs > renewForMs+2*leaseMs && holds) {
-			t.Fatalf("%d ms after the last read, the leader holds a lease: %v", idleMs, holds)
+			t.Fatalf("%d ms after the last read, holds lease = %v; want a lease for renewForMs and none afterward",
+				idleMs, holds)
 		}
 	}
 }
@@ -220,11 +221,11 @@ func TestLease_ReplicaThatHasJustStartedGivesNoVote(t *testing.T) {
 	}
 	b.pass(550)
 	if ask() > 0 {
-		t.Error("a vote before an election time-out has passed")
+		t.Error("the replica responded to a vote request within an election timeout of starting")
 	}
 	b.pass(50)
 	if ask() == 0 {
-		t.Error("no vote after it")
+		t.Error("the replica did not respond to vote requests an election timeout after starting")
 	}
 }
 
@@ -240,7 +241,7 @@ func TestLease_FollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
 		b.hear(m)
 		b.work()
 		if s := b.status(); s.Leader != 2 || s.Term != 2 {
-			t.Errorf("after a %v: leader %d, term %d", kind, s.Leader, s.Term)
+			t.Errorf("after a %v: leader = %d, term = %d; want 2 and 2", kind, s.Leader, s.Term)
 		}
 	}
 }
@@ -266,7 +267,7 @@ func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) 
 	b.hear(asks)
 	b.work()
 	if w.done || len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
-		t.Fatalf("answered with %d entries applied", len(b.applied))
+		t.Fatalf("a read was served with %d entries applied, before the leader committed in its term", len(b.applied))
 	}
 	b.slow = false
 	b.h.Persisted(b.h.batch)
@@ -275,7 +276,8 @@ func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) 
 	b.work()
 	answers := b.sent(raftpb.MsgReadIndexResp)
 	if !w.done || len(answers) != 1 || answers[0].GetIndex() < 2 || len(b.applied) != 1 {
-		t.Errorf("%+v, %v, %d applied", w, answers, len(b.applied))
+		t.Errorf("read = %+v, ReadIndex responses = %v, %d entries applied; want a completed read, one "+
+			"response with index 2 or higher, and 1", w, answers, len(b.applied))
 	}
 }
 
@@ -297,12 +299,13 @@ func TestLease_ConfirmationCountsForItsOwnRoundAlone(t *testing.T) {
 	b.hear(confirm)
 	b.work()
 	if !first.done || second.done {
-		t.Errorf("first %v, second %v", first.done, second.done)
+		t.Errorf("after a duplicate response, first read done = %v, second read done = %v; want true and false",
+			first.done, second.done)
 	}
 	confirm.Entries = b.sent(raftpb.MsgReadIndex)[0].GetEntries()
 	b.hear(confirm)
 	b.work()
 	if !second.done {
-		t.Error("the second is not confirmed by its own")
+		t.Error("the second read was not completed by its own response")
 	}
 }

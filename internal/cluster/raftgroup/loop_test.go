@@ -155,7 +155,7 @@ func takeTurnsUntilItLeads(t testing.TB, w *surroundings, d *Loop) {
 		w.durable = w.pos
 	}
 	if st, _ := d.host.Status(1); !st.Leads {
-		t.Fatal("the only voter does not lead")
+		t.Fatal("the sole voter did not become the leader")
 	}
 	w.events = nil
 }
@@ -165,12 +165,12 @@ func TestLoop_PauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
 	d, _ := drive(t, w, 3, Options{})
 	w.turn(t, d)
 	if n := d.host.counters.WorkerSkippedTicks; n != 0 {
-		t.Errorf("%d ticks skipped at the start", n)
+		t.Errorf("%d ticks were skipped at startup, want 0", n)
 	}
 	w.now += 1000
 	w.turn(t, d)
 	if n := d.host.counters.WorkerSkippedTicks; n != 20-MaxTicks {
-		t.Errorf("%d ticks skipped in a pause of 20", n)
+		t.Errorf("%d ticks were skipped after a pause of 20 ticks, want %d", n, 20-MaxTicks)
 	}
 }
 
@@ -184,12 +184,12 @@ func TestLoop_NothingIsAcknowledgedBeforeItIsDurable(t *testing.T) {
 		w.turn(t, d)
 	}
 	if done.done {
-		t.Fatal("acknowledged while the record is not durable")
+		t.Fatal("the write was acknowledged before its record was durable")
 	}
 	w.durable = w.pos
 	w.turn(t, d)
 	if !done.done {
-		t.Errorf("durable, and not acknowledged: %v", done.failed)
+		t.Errorf("the write was not acknowledged after its record became durable (error %v)", done.failed)
 	}
 }
 
@@ -204,7 +204,7 @@ func TestLoop_MessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
 	}
 	first := slices.IndexFunc(w.events, func(e string) bool { return e[0] == 's' })
 	if first < 0 || !slices.Equal(w.events[first:first+4], []string{"send 2", "send 3", "send 4", "send 5"}) {
-		t.Errorf("the events are %v, want sends to the nodes 2 to 5 in that order", w.events)
+		t.Errorf("events = %v, want sends to nodes 2 through 5 in order", w.events)
 	}
 }
 
@@ -216,7 +216,7 @@ func TestLoop_PolicyThatDoesNotWaitForTheDiskAnswersInTheSameTurn(t *testing.T) 
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &done}}
 	w.turn(t, d)
 	if want := []string{"maintain", "append", "flush"}; !done.done || !slices.Equal(w.events[:3], want) {
-		t.Errorf("done %v after %v", done.done, w.events)
+		t.Errorf("done = %v after events %v, want true after %v", done.done, w.events, want)
 	}
 }
 
@@ -229,18 +229,18 @@ func TestTurn_WaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	w.turn(t, d)
 	if want := []string{"maintain", "flush", "pause", "flush", "pause", "append", "kick"}; !slices.Equal(w.events, want) {
-		t.Errorf("the events are %v, want %v", w.events, want)
+		t.Errorf("events = %v, want %v", w.events, want)
 	}
 	w.durable = w.pos
 	w.turn(t, d)
 	if len(m.applied) != before+1 {
-		t.Errorf("%d entries applied", len(m.applied)-before)
+		t.Errorf("%d entries were applied, want 1", len(m.applied)-before)
 	}
 	w.busy = 1
 	w.paused = func() error { return wal.ErrClosed }
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	if err := d.iterate(); !errors.Is(err, wal.ErrClosed) {
-		t.Errorf("the process ends while it waits: %v", err)
+		t.Errorf("iterate() = %v when stopped during a pause, want wal.ErrClosed", err)
 	}
 }
 
@@ -256,22 +256,22 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 		w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 		w.turn(t, d)
 		if !d.HasBacklog() {
-			t.Fatal("nothing waits")
+			t.Fatal("HasBacklog() = false while the log is full, want true")
 		}
 	}
 	if err := d.Record(GoneRecord(2, 1)); !errors.Is(err, wal.ErrNoSpace) {
-		t.Errorf("a record of the node's own overtakes what waits: %v", err)
+		t.Errorf("Record() = %v while there is a backlog, want wal.ErrNoSpace", err)
 	}
 	w.durable = w.pos
 	w.turn(t, d)
 	if d.HasBacklog() {
-		t.Fatal("there is room, and they wait")
+		t.Fatal("HasBacklog() = true after space became available, want false")
 	}
 	w.durable = w.pos
 	w.turn(t, d)
 	w.turn(t, d)
 	if len(m.applied) != before+2 || !slices.IsSorted(m.applied) {
-		t.Errorf("applied %v", m.applied[before:])
+		t.Errorf("applied indexes = %v, want two in ascending order", m.applied[before:])
 	}
 	indexes := []uint64{}
 	for _, r := range w.appends[logged:] {
@@ -280,10 +280,10 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 		}
 	}
 	if len(indexes) != 2 || indexes[0] >= indexes[1] {
-		t.Errorf("the log has %v", indexes)
+		t.Errorf("logged indexes = %v, want two in ascending order", indexes)
 	}
 	if !slices.Contains(w.events, "full true") || !slices.Contains(w.events, "full false") {
-		t.Errorf("the node was told %v", w.events)
+		t.Errorf("events = %v, want the disk to be reported as full and then as not full", w.events)
 	}
 }
 
@@ -299,7 +299,7 @@ func TestDisk_FullDiskRefusesProposalsAndReportsItsRecovery(t *testing.T) {
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &lacks}}
 	w.turn(t, d)
 	if !errors.Is(lacks.failed, wal.ErrNoSpace) {
-		t.Errorf("taken: %v", lacks.failed)
+		t.Errorf("the proposal's error is %v, want wal.ErrNoSpace", lacks.failed)
 	}
 	// This is more free space than before, but not enough to leave the full state.
 	w.free = d.reserve / 2
@@ -307,7 +307,7 @@ func TestDisk_FullDiskRefusesProposalsAndReportsItsRecovery(t *testing.T) {
 	w.limited = false
 	w.turn(t, d)
 	if want := []string{"full true", "no space, lacks true", "maintain", "maintain", "full false", "maintain"}; !slices.Equal(w.events, want) {
-		t.Errorf("the events are %v, want %v", w.events, want)
+		t.Errorf("events = %v, want %v", w.events, want)
 	}
 }
 
@@ -320,12 +320,12 @@ func TestDisk_HasMoreTimeForALargeValue(t *testing.T) {
 	w.now += 2 * stallTimeoutMs // 4 MiB/s
 	w.turn(t, d)
 	if slices.Contains(w.events, "stalled true") {
-		t.Error("a disk that writes 4 MiB/s counts as one that does not answer")
+		t.Error("a disk that writes 4 MiB/s was reported as stalled")
 	}
 	w.now += stallTimeoutMs
 	w.turn(t, d)
 	if !slices.Contains(w.events, "stalled true") {
-		t.Errorf("a disk that does not answer is not noticed: %v", w.events)
+		t.Errorf("events = %v, want a stall to be reported", w.events)
 	}
 }
 
@@ -338,14 +338,14 @@ func TestDisk_ThatDoesNotAnswerIsNoticed(t *testing.T) {
 	w.now += stallTimeoutMs
 	w.turn(t, d)
 	if slices.Contains(w.events, "stalled true") {
-		t.Error("too early")
+		t.Error("a stall was reported before stallTimeoutMs was exceeded")
 	}
 	w.now++
 	w.turn(t, d)
 	w.durable = w.pos
 	w.turn(t, d)
 	if i := slices.Index(w.events, "stalled true"); i < 0 || !slices.Contains(w.events[i:], "stalled false") {
-		t.Errorf("the events are %v, want the start of a stall and then its end", w.events)
+		t.Errorf("events = %v, want a stall followed by a recovery", w.events)
 	}
 }
 
@@ -370,7 +370,7 @@ func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
 		disks := Disks{Self: ring.NodeID{1}, Full: slices.Contains(c.full, 1), FullMs: c.fullMs, TransferMs: 1000,
 			PeerFull: func(n ring.NodeID) bool { return slices.Contains(c.full, n[0]) }}
 		if got := disks.Refusal(conf); !errors.Is(got, c.want) {
-			t.Errorf("full: %v for %d ms: %v, want %v", c.full, c.fullMs, got, c.want)
+			t.Errorf("with nodes %v full for %d ms, WriteError() = %v, want %v", c.full, c.fullMs, got, c.want)
 		}
 	}
 }
@@ -385,7 +385,7 @@ func TestTurn_AllocatesNothing(t *testing.T) {
 		w.in.calls = append(w.in.calls, call)
 		w.turn(t, d)
 	}); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("an iteration made %v allocations, want 0", n)
 	}
 }
 
@@ -418,7 +418,8 @@ func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 		used += int64(len(r.Payload)) + recordOverhead
 	}
 	if used > d.reserve/2 || used < d.reserve/4 || d.HasBacklog() {
-		t.Errorf("%d bytes were appended, with a reserve of %d; waiting: %v", used, d.reserve, d.HasBacklog())
+		t.Errorf("appended %d bytes with a reserve of %d, backlog = %v; want a quarter to half of the "+
+			"reserve and no backlog", used, d.reserve, d.HasBacklog())
 	}
 }
 
@@ -438,12 +439,12 @@ func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 		types = append(types, r.Type)
 	}
 	if !slices.Contains(types, RecordEmpty) || slices.Contains(types, RecordEntry) {
-		t.Errorf("records of types %v were appended", types)
+		t.Errorf("appended record types = %v, want RecordEmpty but no RecordEntry", types)
 	}
 	w.events = nil
 	w.durable = w.pos
 	w.turn(t, d)
 	if !slices.Contains(w.events, "send 2") {
-		t.Errorf("the leader gets no answer: %v", w.events)
+		t.Errorf("events = %v, want a response to the leader", w.events)
 	}
 }

@@ -56,7 +56,7 @@ func Open(c MemberConfig) (*Member, error) {
 	conf := Among(voters...)
 	self := conf.ReplicaOn(c.Self)
 	if self == 0 {
-		return nil, errors.New("this node is not one of the group's members")
+		return nil, errors.New("this node is not a member of the group")
 	}
 	o := c.Options
 	o.KeepBytes = math.MaxInt64

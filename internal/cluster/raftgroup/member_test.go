@@ -83,7 +83,7 @@ func TestMember_AcknowledgedWritesSurviveAPowerCutOfAllNodes(t *testing.T) {
 		all, leader := threeCounters(t)
 		for want := 1; want <= 5; want++ {
 			if got, err := leader.Propose([]byte("+")); got != want || err != nil {
-				t.Fatalf("write %d: %v, %v", want, got, err)
+				t.Fatalf("Propose() number %d = %v, %v; want the same number and no error", want, got, err)
 			}
 		}
 		var disks []*vfs.Mem
@@ -94,7 +94,7 @@ func TestMember_AcknowledgedWritesSurviveAPowerCutOfAllNodes(t *testing.T) {
 		for i, c := range all {
 			_ = c.Close()
 			if _, err := c.Propose([]byte("+")); !errors.Is(err, wal.ErrClosed) {
-				t.Errorf("a write after Close: %v", err)
+				t.Errorf("Propose() after Close returned %v, want wal.ErrClosed", err)
 			}
 			all[i] = openCounter(t, i, disks[i], peers)
 		}
@@ -102,7 +102,7 @@ func TestMember_AcknowledgedWritesSurviveAPowerCutOfAllNodes(t *testing.T) {
 		for _, c := range all {
 			var got int
 			if err := c.Read(func() { got = c.count }); got != 5 || err != nil {
-				t.Errorf("node %d reads %d, %v", c.id[0], got, err)
+				t.Errorf("Read() on node %d = %d, %v; want 5, nil", c.id[0], got, err)
 			}
 		}
 	})
@@ -113,22 +113,22 @@ func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
 		all, old := threeCounters(t)
 		old.cutOff.Store(true)
 		if _, err := old.Propose([]byte("+")); !errors.Is(err, ErrUnknown) {
-			t.Errorf("a write at the leader that is cut off: %v", err)
+			t.Errorf("Propose() on the isolated leader returned %v, want ErrUnknown", err)
 		}
-		if err := old.Read(func() { t.Error("the read is executed") }); !errors.Is(err, ErrTimeout) {
-			t.Errorf("a read there: %v", err)
+		if err := old.Read(func() { t.Error("the isolated leader executed a read") }); !errors.Is(err, ErrTimeout) {
+			t.Errorf("Read() on the isolated leader returned %v, want ErrTimeout", err)
 		}
 		if got, err := leaderAmong(all).Propose([]byte("+")); got != 1 || err != nil {
-			t.Errorf("a write at the next leader: %v, %v", got, err)
+			t.Errorf("Propose() on the new leader = %v, %v; want 1, nil", got, err)
 		}
 		old.cutOff.Store(false)
 		leaderAmong(all)
 		var got int
 		if err := old.Read(func() { got = old.count }); got != 1 || err != nil {
-			t.Errorf("the old leader reads %d, %v", got, err)
+			t.Errorf("Read() on the old leader = %d, %v; want 1, nil", got, err)
 		}
 		if _, err := old.Propose([]byte("+")); !errors.Is(err, ErrNotLeader) {
-			t.Errorf("a write at a follower: %v", err)
+			t.Errorf("Propose() on a follower returned %v, want ErrNotLeader", err)
 		}
 	})
 }
@@ -136,11 +136,11 @@ func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
 func TestMember_RefusesANonMemberAndAnEmptyEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if _, err := Open(MemberConfig{Dir: "log", FS: vfs.NewMem(), Self: nodeID(4), Members: []ring.NodeID{{1}}}); err == nil {
-			t.Error("a node that is no member is opened")
+			t.Error("Open() succeeded for a node that is not a member, want an error")
 		}
 		_, leader := threeCounters(t)
 		if _, err := leader.Propose(nil); err == nil {
-			t.Error("an empty entry is taken")
+			t.Error("Propose() succeeded for an empty entry, want an error")
 		}
 	})
 }
@@ -177,19 +177,20 @@ func TestLoop_LongApplyStopsNoOtherGroup(t *testing.T) {
 		}
 		go l.Run(stop, Environment{Log: log})
 		if err := <-calls[1].outcome; err != nil || len(calls[0].outcome) > 0 {
-			t.Errorf("the other group's write: %v, with %d answers to the slow one", err, len(calls[0].outcome))
+			t.Errorf("the other group's write returned %v, and the slow write has %d outcomes; want nil and 0",
+				err, len(calls[0].outcome))
 		}
 		close(stop)
 		synctest.Wait()
 		select {
 		case <-l.Done():
-			t.Error("the loop has ended while a machine is in use")
+			t.Error("the loop stopped while a Machine was still in use")
 		default:
 		}
 		close(slow.release)
 		<-l.Done()
 		if err := <-calls[0].outcome; err != nil {
-			t.Errorf("the slow write: %v", err)
+			t.Errorf("the slow write returned %v, want nil", err)
 		}
 	})
 }
@@ -207,7 +208,7 @@ func TestInbox_ReceiveWaitsWhileTooManyFramesDo(t *testing.T) {
 		for want := range int64(2) {
 			synctest.Wait()
 			if got := received.Load(); got != want+1 {
-				t.Errorf("%d frames are received, want %d", got, want+1)
+				t.Errorf("Receive returned for %d frames, want %d", got, want+1)
 			}
 			l.take(new(requests), false)
 		}

@@ -23,7 +23,7 @@ func TestMemoryLog_IsBounded(t *testing.T) {
 		b.pass(50)
 	}
 	if most := b.h.o.CatchUpBytes + 10_000; b.h.LogBytes() > most {
-		t.Errorf("%d bytes are held, at most %d should be", b.h.LogBytes(), most)
+		t.Errorf("LogBytes() = %d, want at most %d", b.h.LogBytes(), most)
 	}
 }
 
@@ -37,12 +37,13 @@ func TestMemoryLog_LargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T)
 	b.ackOf(2, last)
 	b.pass(100)
 	if b.r.applied != last || b.h.LogBytes() < int64(size) {
-		t.Fatalf("applied up to %d of %d; %d bytes are held, and replica 3 lacks the entry", b.r.applied, last, b.h.LogBytes())
+		t.Fatalf("applied index %d of %d, LogBytes() = %d; want the entry applied and retained for replica 3",
+			b.r.applied, last, b.h.LogBytes())
 	}
 	b.ackOf(3, last)
 	b.pass(100)
 	if b.h.LogBytes() >= int64(size) {
-		t.Errorf("%d bytes are held, and all replicas have the entry", b.h.LogBytes())
+		t.Errorf("LogBytes() = %d after all replicas acknowledged the entry, want it released", b.h.LogBytes())
 	}
 }
 
@@ -62,31 +63,31 @@ func TestMemoryLog_WorksAtItsEdges(t *testing.T) {
 		f, _ := l.FirstIndex()
 		e, _ := l.LastIndex()
 		if f != first || e != last {
-			t.Errorf("%s: %d to %d, want %d to %d", step, f, e, first, last)
+			t.Errorf("%s: index range is %d to %d, want %d to %d", step, f, e, first, last)
 		}
 		for i, want := range terms {
 			if got, err := l.Term(first - 1 + uint64(i)); err != nil || got != want {
-				t.Errorf("%s: term of %d is %d (%v), want %d", step, first-1+uint64(i), got, err, want)
+				t.Errorf("%s: Term(%d) = %d, %v; want %d", step, first-1+uint64(i), got, err, want)
 			}
 		}
 		if _, err := l.Term(first - 2); !errors.Is(err, raft.ErrCompacted) {
-			t.Errorf("%s: before the first: %v", step, err)
+			t.Errorf("%s: Term() below the range returned %v, want ErrCompacted", step, err)
 		}
 		if _, err := l.Term(last + 1); !errors.Is(err, raft.ErrUnavailable) {
-			t.Errorf("%s: behind the last: %v", step, err)
+			t.Errorf("%s: Term() above the range returned %v, want ErrUnavailable", step, err)
 		}
 		if _, err := l.Entries(first-1, last+1, 1<<20); !errors.Is(err, raft.ErrCompacted) {
-			t.Errorf("%s: entries from before the first: %v", step, err)
+			t.Errorf("%s: Entries() starting below the range returned %v, want ErrCompacted", step, err)
 		}
 		if _, err := l.Entries(first, last+2, 1<<20); !errors.Is(err, raft.ErrUnavailable) {
-			t.Errorf("%s: entries to behind the last: %v", step, err)
+			t.Errorf("%s: Entries() ending above the range returned %v, want ErrUnavailable", step, err)
 		}
 		want := int64(0)
 		for _, e := range l.entries {
 			want += entryBytes(e)
 		}
 		if l.bytes != want {
-			t.Errorf("%s: %d bytes are counted, %d are there", step, l.bytes, want)
+			t.Errorf("%s: bytes = %d, want %d", step, l.bytes, want)
 		}
 	}
 	check("after a snapshot", 11, 10, 2)
@@ -96,27 +97,27 @@ func TestMemoryLog_WorksAtItsEdges(t *testing.T) {
 	l.append(entries(4, 12))
 	check("overwritten", 11, 12, 2, 3, 4)
 	if held[1].GetTerm() != 3 {
-		t.Error("what Raft holds has changed")
+		t.Error("overwriting entries modified a slice that Entries had returned")
 	}
 	l.append(entries(4, 13, 14, 15))
 	if got, _ := l.Entries(11, 16, uint64(2*entryBytes(held[0]))); len(got) != 2 {
-		t.Errorf("%d entries of two entries' size", len(got))
+		t.Errorf("Entries() with a limit of two entries' size returned %d entries, want 2", len(got))
 	}
 	if got, _ := l.Entries(11, 16, 1); len(got) != 1 {
-		t.Errorf("%d entries of too little size", len(got))
+		t.Errorf("Entries() with a limit of one byte returned %d entries, want 1", len(got))
 	}
 	l.compact(13)
 	check("compacted", 14, 15, 4, 4, 4)
 	l.compact(12)
-	check("compacted to before that", 14, 15, 4, 4, 4)
+	check("compacted to an earlier index", 14, 15, 4, 4, 4)
 	l.append(entries(4, 13, 14, 15, 16)) // index 13 is already compacted
-	check("reaching before the first", 14, 16, 4, 4, 4, 4)
+	check("append overlaps the compacted range", 14, 16, 4, 4, 4, 4)
 	l.append(entries(4, 12, 13))
-	check("before the first alone", 14, 16, 4, 4, 4, 4)
+	check("append within the compacted range", 14, 16, 4, 4, 4, 4)
 	l.compact(16)
-	check("all of it", 17, 16, 4)
+	check("fully compacted", 17, 16, 4)
 	if !slices.Equal(l.entries, nil) {
-		t.Errorf("%d entries are left", len(l.entries))
+		t.Errorf("%d entries remain after full compaction, want 0", len(l.entries))
 	}
 	l.reset(40, 6)
 	check("another snapshot", 41, 40, 6)
@@ -126,7 +127,7 @@ func TestMemoryLog_WorksAtItsEdges(t *testing.T) {
 	l.append(entries(8, 42)) // from a leader that never saw the later term's entries
 	check("overwritten by an older term", 41, 42, 6, 7, 8)
 	l.append(entries(8, 41, 42, 43))
-	check("overwritten from earlier on by the newest term", 41, 43, 6, 8, 8, 8)
+	check("overwritten from an earlier index in the same term", 41, 43, 6, 8, 8, 8)
 	l.compact(42)
 	check("compacted within a term", 43, 43, 8, 8)
 }

@@ -85,7 +85,7 @@ func appendEntryHead(dst []byte, e *raftpb.Entry) []byte {
 }
 
 // ErrMessage is wrapped by the errors returned for frames that cannot be decoded.
-var ErrMessage = errors.New("not a frame of messages between replicas")
+var ErrMessage = errors.New("malformed frame of Raft messages")
 
 // DecodeMessages calls f for each message in frame.
 //
@@ -97,11 +97,11 @@ func DecodeMessages(frame []byte, f func(*Message)) error {
 	whole := len(frame)
 	for len(frame) > 0 {
 		if len(frame) < 4 {
-			return fmt.Errorf("%w: cut off", ErrMessage)
+			return fmt.Errorf("%w: truncated length prefix", ErrMessage)
 		}
 		n := le.Uint32(frame)
 		if uint64(n) > uint64(len(frame)-4) {
-			return fmt.Errorf("%w: a message of %d bytes, %d are left", ErrMessage, n, len(frame)-4)
+			return fmt.Errorf("%w: message length is %d bytes, but only %d remain", ErrMessage, n, len(frame)-4)
 		}
 		m, err := decodeMessage(frame[4 : 4+n])
 		if err != nil {
@@ -183,10 +183,10 @@ func decodeMessage(b []byte) (*Message, error) {
 		r.Entries = d.entries()
 	}
 	if d.Failed || len(d.Unread) != 0 {
-		return nil, fmt.Errorf("%w: a message is cut off or has bytes behind it", ErrMessage)
+		return nil, fmt.Errorf("%w: message is truncated or has trailing bytes", ErrMessage)
 	}
 	if !isValid(r) {
-		return nil, fmt.Errorf("%w: a %v that makes no sense", ErrMessage, v.kind)
+		return nil, fmt.Errorf("%w: invalid %v", ErrMessage, v.kind)
 	}
 	return &v.m, nil
 }

@@ -51,7 +51,7 @@ func TestCommitNotice_CommitOfTheNewestEntryIsSentImmediately(t *testing.T) {
 	b.newsTo()
 	b.ackOf(2, index)
 	if news := b.newsTo(); len(news[2]) != 1 || len(news[3]) != 1 || news[2][0] != index || news[3][0] != index {
-		t.Errorf("told of commits: %v, want %d once each", news, index)
+		t.Errorf("commit notices = %v, want %d once for each follower", news, index)
 	}
 }
 
@@ -62,11 +62,11 @@ func TestCommitNotice_NewsOfACommitWaitForThoseOfTheEntriesBehindIt(t *testing.T
 	b.newsTo()
 	b.ackOf(2, first)
 	if news := b.newsTo(); len(news) != 0 {
-		t.Errorf("%v was told though an entry is under way", news)
+		t.Errorf("commit notices = %v while an entry is uncommitted, want none", news)
 	}
 	b.ackOf(3, second)
 	if news := b.newsTo(); len(news[2]) != 1 || news[2][0] != second {
-		t.Errorf("told of commits: %v, want %d", news, second)
+		t.Errorf("commit notices = %v, want only %d for replica 2", news, second)
 	}
 }
 
@@ -81,7 +81,7 @@ func TestCommitNotice_TwoInARowAreNeverBothSkipped(t *testing.T) {
 	b.ackOf(2, first)
 	b.ackOf(2, second)
 	if news := b.newsTo(); len(news[3]) != 1 || news[3][0] != second {
-		t.Errorf("told of commits: %v, want %d", news, second)
+		t.Errorf("commit notices = %v, want only %d for replica 3", news, second)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestCommitNotice_FollowerIsAskedForALostAcknowledgement(t *testing.T) {
 		b.pass(200)
 		b.beat()
 		if news := b.newsTo(); len(news[2]) == 0 {
-			t.Fatal("a follower that is behind and alive is sent nothing")
+			t.Fatal("no empty append was sent to a live follower that is behind")
 		}
 	}
 }
@@ -112,7 +112,8 @@ func TestCommitNotice_AppendInTheSameBreathCarriesTheNews(t *testing.T) {
 	b.work()
 	for _, m := range b.sent(raftpb.MsgApp) {
 		if len(m.GetEntries()) != 1 || m.GetCommit() != index {
-			t.Errorf("%d entries, commit %d, want one append with both", len(m.GetEntries()), m.GetCommit())
+			t.Errorf("an append has %d entries and commit index %d, want a single append with the new "+
+				"entry and the new commit index", len(m.GetEntries()), m.GetCommit())
 		}
 	}
 }

@@ -244,14 +244,14 @@ func (n *node) start() {
 			m.reset()
 		}
 		if apply, err := r.Add(rec); err != nil || apply {
-			w.t.Fatalf("node %d: record %d of the log: to be applied at once: %v, %v", n.index, i, apply, err)
+			w.t.Fatalf("node %d: Add() for log record %d = %v, %v; want false, nil", n.index, i, apply, err)
 		}
 		for e := r.Next(); e != nil; e = r.Next() {
 			m.replay(e)
 		}
 	}
 	if err := r.Finish(); err != nil {
-		w.t.Fatalf("node %d does not start: %v", n.index, err)
+		w.t.Fatalf("node %d failed to recover: %v", n.index, err)
 	}
 	n.gone = r.Gone()
 	n.host = NewHost(Options{
@@ -404,7 +404,7 @@ func (n *node) sendSnapshot(s SendSnapshot) {
 func (n *node) install(in Install) {
 	img := n.arrived
 	if img == nil || img.state.Index != in.Index || img.state.Term != in.Term {
-		n.w.t.Fatalf("node %d: to install index %d, arrived: %+v", n.index, in.Index, img)
+		n.w.t.Fatalf("node %d: asked to install index %d, but the received snapshot is %+v", n.index, in.Index, img)
 	}
 	n.arrived = nil
 	n.machine.installing = true
@@ -518,7 +518,7 @@ func (m *machine) Apply(index, term uint64, e []byte, w Waiter) error {
 
 func (m *machine) Advance(index, term uint64, conf *Configuration) {
 	if at := m.group.State().Index; index != at+1 {
-		m.n.w.t.Fatalf("node %d: index %d is applied after %d", m.n.index, index, at)
+		m.n.w.t.Fatalf("node %d: index %d was applied after %d, want consecutive indexes", m.n.index, index, at)
 	}
 	m.group.Advance(index, term, conf)
 	m.n.w.witness.applied(m.n, index, term, nil)
@@ -527,4 +527,4 @@ func (m *machine) Advance(index, term uint64, conf *Configuration) {
 
 func (m *machine) Refusal(err error) error { return err }
 
-var errEnded = errors.New("the node has ended")
+var errEnded = errors.New("the node has crashed")

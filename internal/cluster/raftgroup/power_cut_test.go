@@ -69,7 +69,7 @@ func TestPowerCut_ReplicaElectsNobodyWithoutTheOnlyCopyOfAWrite(t *testing.T) {
 		w.run(10_000)
 		s, _ := victim.status()
 		if w.leader() != nil || len(s.Awaited) != 1 || s.Awaited[0].ID != keeper.replica() {
-			t.Fatalf("the former %s waits for %v, want no leader without node %d:\n%s",
+			t.Fatalf("the former %s is waiting for %v; want no leader while node %d is isolated:\n%s",
 				role, s.Awaited, keeper.index, w.describe())
 		}
 		w.quiesce()
@@ -85,7 +85,7 @@ func TestPowerCut_ReturningFollowerCostsNoElectionTimeout(t *testing.T) {
 	victim.start()
 	w.run(400)
 	if s, _ := victim.status(); s.InDoubt || w.leader() == nil {
-		t.Fatalf("the follower has not caught up within 400 ms:\n%s", w.describe())
+		t.Fatalf("the follower did not catch up within 400 ms:\n%s", w.describe())
 	}
 	w.quiesce()
 }
@@ -126,6 +126,6 @@ func TestPowerCut_ThatLookedLikeACrashIsNoticedByTheLeader(t *testing.T) {
 	victim.host.AfterCrash(map[uint32]uint64{testGroup: s.Term}, func() { losses++ })
 	w.quiesce()
 	if losses != 1 {
-		t.Errorf("the host has reported %d losses, want 1", losses)
+		t.Errorf("the host reported %d losses, want 1", losses)
 	}
 }

@@ -43,11 +43,11 @@ func TestRaft_RewrittenHardStateCommitsNoOverwrittenEntry(t *testing.T) {
 	handed, r := restored(t, BaseSnapshot{Index: 1, Term: 1, Raft: true}, b.records)
 	for _, payload := range handed {
 		if !strings.Contains(payload, "@3") {
-			t.Errorf("a start takes %q for committed", payload)
+			t.Errorf("recovery treated %q as committed, want only entries from term 3", payload)
 		}
 	}
 	if hard, _ := r.Raft(); hard.Term != 3 || r.Last() != 3 {
-		t.Errorf("a start finds %+v, last %d", hard, r.Last())
+		t.Errorf("recovered hard state %+v and last index %d, want term 3 and index 3", hard, r.Last())
 	}
 }
 
@@ -59,8 +59,8 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 		commits bool
 		want    error
 	}{
-		"another entry is appended": {false, ErrUnknown},
-		"one is committed":          {true, ErrNotLeader},
+		"another entry is appended":  {false, ErrUnknown},
+		"another entry is committed": {true, ErrNotLeader},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newByHand(t, voters(3), nil)
@@ -75,7 +75,7 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 			b.appends(3, term+1, first-1, term, 0, term+1) // replica 3 is the new leader
 			b.work()
 			if w.done || w.err != nil {
-				t.Fatalf("answered too early: %+v", w)
+				t.Fatalf("the proposal completed too early: %+v", w)
 			}
 			if c.commits {
 				b.appends(3, term+1, first, term+1, first+2, term+1, term+1)
@@ -86,7 +86,7 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 				b.work()
 			}
 			if !errors.Is(w.err, c.want) {
-				t.Errorf("answered %v, want %v", w.err, c.want)
+				t.Errorf("the proposal failed with %v, want %v", w.err, c.want)
 			}
 		})
 	}
@@ -110,7 +110,7 @@ func TestRaft_ProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
 	b.hear(m)
 	b.work()
 	if !errors.Is(w.err, ErrNotLeader) {
-		t.Errorf("answered %v", w.err)
+		t.Errorf("the proposal failed with %v, want ErrNotLeader", w.err)
 	}
 }
 
@@ -135,7 +135,7 @@ func TestRaft_ProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
 	}
 	for i := range ws {
 		if ws[i].err == nil {
-			t.Errorf("proposal %d is not answered", i)
+			t.Errorf("proposal %d has not failed, want an error", i)
 		}
 	}
 }
@@ -148,11 +148,11 @@ func TestRaft_ChangeThatCannotBeMadeIsRefused(t *testing.T) {
 	b.ack()
 	last := b.status().Last
 	if err := b.h.Reconfigure(testGroup, Change{Remove: []uint64{1, 2, 3}}); err == nil {
-		t.Error("no error")
+		t.Error("Reconfigure() removing all voters succeeded, want an error")
 	}
 	b.work()
 	if b.status().Last != last {
-		t.Error("it was proposed")
+		t.Error("the invalid change was appended to the log")
 	}
 }
 
@@ -166,12 +166,12 @@ func TestRaft_WhoHasJustHeardOfANewLeaderHandsNothingOver(t *testing.T) {
 	b.hear(newMessage(raftpb.MsgHeartbeat, 3, term+1))
 	b.h.Transfer(testGroup, 2)
 	if err := b.h.Reconfigure(testGroup, Change{Remove: []uint64{2}}); !errors.Is(err, ErrNotLeader) {
-		t.Errorf("a change of the configuration: %v", err)
+		t.Errorf("Reconfigure() = %v, want ErrNotLeader", err)
 	}
 	b.work()
 	for _, m := range b.out {
 		if kind := m.GetType(); kind == raftpb.MsgTransferLeader || kind == raftpb.MsgProp {
-			t.Errorf("it sends a %v", kind)
+			t.Errorf("the deposed leader forwarded a %v", kind)
 		}
 	}
 }
@@ -183,8 +183,8 @@ func TestRaft_ReplicaThatHasLostWhatItAcknowledgedHalts(t *testing.T) {
 	m.Commit = proto.Uint64(7)
 	b.hear(m)
 	err := b.h.Work(&b.fx)
-	if !errors.Is(err, ErrAmnesia) || !strings.Contains(err.Error(), "up to index 7, its log ends at 1") {
-		t.Errorf("Work() = %v, want ErrAmnesia with the indexes 7 and 1", err)
+	if !errors.Is(err, ErrAmnesia) || !strings.Contains(err.Error(), "acknowledged index 7, but its log ends at 1") {
+		t.Errorf("Work() = %v, want ErrAmnesia with indexes 7 and 1", err)
 	}
 }
 
@@ -217,7 +217,8 @@ func TestRaft_TermsVotesAndResetsAreToBeSynced(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(b.fx.Records) == 0 || b.fx.Sync != event.sync {
-			t.Errorf("%s: %d records, to be synced: %v", event.name, len(b.fx.Records), b.fx.Sync)
+			t.Errorf("%s: %d records with Sync = %v, want some records with Sync = %v",
+				event.name, len(b.fx.Records), b.fx.Sync, event.sync)
 		}
 		batch := b.fx.Batch
 		b.fx.Reset()
@@ -238,13 +239,13 @@ func TestRaft_FollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
 		active := false
 		b.h.Progress(testGroup, func(p Progress) { active = active || (p.ID == 2 && p.Active && p.CaughtUp) })
 		if !active {
-			t.Fatal("replica 2 does not count as active")
+			t.Fatal("replica 2 is not reported as active and caught up, although it responds")
 		}
 	}
 	b.pass(1800)
 	b.h.Progress(testGroup, func(p Progress) {
 		if p.Active {
-			t.Errorf("replica %d counts as active, and is silent", p.ID)
+			t.Errorf("replica %d is reported as active, although it stopped responding", p.ID)
 		}
 	})
 }
@@ -258,7 +259,7 @@ func TestRaft_ForwardedProposalsDoNotGatherWithoutALeader(t *testing.T) {
 		b.pass(50)
 	}
 	if n := len(b.r.proposals.queue); n > 30 {
-		t.Errorf("%d wait", n)
+		t.Errorf("%d proposals are queued, want at most 30", n)
 	}
 }
 
@@ -272,7 +273,7 @@ func TestRaft_CanceledProposalIsNotForwardedToALaterLeader(t *testing.T) {
 	b.appends(2, 2, 1, 1, 1, 2)
 	b.work()
 	if sent := b.sent(raftpb.MsgProp); len(sent) != 1 || len(sent[0].GetEntries()) != 1 {
-		t.Errorf("the replica has forwarded %v, want only the wanted entry", sent)
+		t.Errorf("the replica forwarded %v, want only the entry that was not canceled", sent)
 	}
 }
 
@@ -291,17 +292,17 @@ func TestRaft_ConfigurationIsSealedByAnEntryBehindIt(t *testing.T) {
 	b.ack()
 	s := b.status()
 	if len(s.Conf.Voters) != 2 || s.Sealed {
-		t.Fatalf("%+v, sealed %v", s.Conf, s.Sealed)
+		t.Fatalf("configuration = %+v, Sealed = %v; want two voters and false", s.Conf, s.Sealed)
 	}
 	told := false
 	for _, m := range b.sent(raftpb.MsgApp) {
 		told = told || (m.GetTo() == 2 && len(m.GetEntries()) > 0 && m.GetCommit() >= s.Conf.Index)
 	}
 	if !told {
-		t.Error("no entry behind it says that it is committed")
+		t.Error("no later append told replica 2 that the change is committed")
 	}
 	if b.ack(); !b.status().Sealed {
-		t.Error("not sealed by then")
+		t.Error("Sealed = false after the later entry was committed, want true")
 	}
 }
 
@@ -319,16 +320,16 @@ func TestRaft_VoteIsRecordedBeforeItIsGiven(t *testing.T) {
 	b.hear(ask)
 	b.work()
 	if len(b.sent(raftpb.MsgVoteResp)) > 0 {
-		t.Error("it is given before it is durable")
+		t.Error("the vote was sent before it was durable")
 	}
 	h, err := decodeHardState(&b.records[len(b.records)-1])
 	if err != nil || h.Term != 3 || h.Vote != 2 {
-		t.Errorf("recorded last: %+v, %v", h, err)
+		t.Errorf("last recorded hard state = %+v, %v; want a vote for replica 2 in term 3", h, err)
 	}
 	b.h.Persisted(b.h.batch)
 	b.work()
 	if len(b.sent(raftpb.MsgVoteResp)) != 1 {
-		t.Error("it is not given when it is durable")
+		t.Error("the vote was not sent after it became durable")
 	}
 }
 
@@ -352,11 +353,11 @@ func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	before := len(b.applied)
 	b.acksOf(4)
 	if len(b.applied) > before {
-		t.Error("committed by 1 and 4, most of the new voters, alone")
+		t.Error("the entry was committed by replicas 1 and 4, a majority of only the new voters")
 	}
 	b.acksOf(2)
 	if len(b.applied) == before {
-		t.Error("not committed by most of the old and of the new voters")
+		t.Error("the entry was not committed by a majority of both the old and the new voters")
 	}
 }
 
@@ -377,20 +378,21 @@ func TestPropose_EntryThatFollowsAnotherIsAppendedOnlyInItsTerm(t *testing.T) {
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "1"), Waiter: first})
 	b.work()
 	if st := b.status(); first.index != st.Last || first.term != st.Term {
-		t.Fatalf("the waiter has index %d of term %d, the log ends at %d of %d", first.index, first.term, st.Last, st.Term)
+		t.Fatalf("Appended reported index %d in term %d, want index %d in term %d",
+			first.index, first.term, st.Last, st.Term)
 	}
 	if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "2"), Waiter: &ordered{only: first.term + 1}}) {
-		t.Error("an entry for another term is accepted")
+		t.Error("Propose() = true for an entry that requires another term, want false")
 	}
 
 	b.h.Transfer(testGroup, 2) // keeps the next proposal in the queue
 	queued := &ordered{only: first.term}
 	if !b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "3"), Waiter: queued}) {
-		t.Fatal("an entry for this term is refused")
+		t.Fatal("Propose() = false for an entry that requires the current term, want true")
 	}
 	b.work()
 	b.h.replicas[testGroup].endTerm(first.term + 1)
 	if !errors.Is(queued.err, ErrNotLeader) || b.status().Queued {
-		t.Errorf("after the end of its term, the entry has the error %v", queued.err)
+		t.Errorf("after the term ended, the proposal's error is %v; want ErrNotLeader and an empty queue", queued.err)
 	}
 }

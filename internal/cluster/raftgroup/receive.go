@@ -127,8 +127,9 @@ var ErrAmnesia = errors.New("the replica has lost writes that it had acknowledge
 func (h *Host) failLostLog(r *replica, index uint64) {
 	if h.failed == nil {
 		h.failed = fmt.Errorf(
-			"group %d: %w: up to index %d, its log ends at %d: was an older copy of the disk put back? "+
-				"Start the node with a new data directory, as a new member", r.group, ErrAmnesia, index, r.log.last())
+			"group %d: %w: it acknowledged index %d, but its log ends at %d. Was an older copy of the disk "+
+				"restored? Start the node with a new data directory, as a new member",
+			r.group, ErrAmnesia, index, r.log.last())
 	}
 }
 

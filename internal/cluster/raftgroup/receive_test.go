@@ -85,7 +85,8 @@ func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
 			}
 			if err := b.h.failed; err != nil {
 				if !errors.Is(err, ErrAmnesia) {
-					t.Fatalf("seed %d, round %d: %v: %v", seed, round, m, err)
+					t.Fatalf("seed %d, round %d: message %v caused error %v, want nil or ErrAmnesia",
+						seed, round, m, err)
 				}
 				break
 			}
@@ -106,7 +107,7 @@ func TestReceive_LeaderWithoutWhatOthersHaveCommittedHalts(t *testing.T) {
 		Type: raftpb.MsgAppResp.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: proto.Uint64(b.status().Term), Index: proto.Uint64(last + 10),
 	}})
 	if err := b.h.Work(&b.fx); !errors.Is(err, ErrAmnesia) {
-		t.Errorf("it goes on: %v", err)
+		t.Errorf("Work() = %v, want ErrAmnesia", err)
 	}
 }
 
@@ -131,10 +132,10 @@ func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 	b.work()
 	confirm(2, 0, 0, 0, 0, 0, 0, 0)
 	if len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
-		t.Error("another read was confirmed")
+		t.Error("a response with an unrequested context confirmed the read")
 	}
 	if confirm(1, 0, 0, 0, 0, 0, 0, 0); len(b.sent(raftpb.MsgReadIndexResp)) == 0 {
-		t.Error("the read was not confirmed")
+		t.Error("a response with the requested context did not confirm the read")
 	}
 }
 
@@ -144,7 +145,7 @@ func TestReceive_MessageThatRaftFindsImpossibleHaltsTheHost(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.r.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: proto.Uint64(9), Commit: proto.Uint64(1 << 40)})
 	if err := b.h.Work(&b.fx); !errors.Is(err, ErrImpossible) {
-		t.Errorf("it goes on: %v", err)
+		t.Errorf("Work() = %v, want ErrImpossible", err)
 	}
 }
 
@@ -152,13 +153,13 @@ func TestReceive_MessageThatRaftFindsImpossibleHaltsTheHost(t *testing.T) {
 func TestReceive_SnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
 	good := func(b *byHand) (from, term uint64, conf *Configuration) { return 2, b.status().Term + 1, voters(3) }
 	for what, bad := range map[string]func(from, term *uint64, conf *Configuration){
-		"":             func(_, _ *uint64, _ *Configuration) {},
-		"no voters":    func(_, _ *uint64, c *Configuration) { c.Voters, c.Learners = nil, []uint64{1, 2, 3} },
-		"two roles":    func(_, _ *uint64, c *Configuration) { c.Learners = []uint64{2} },
-		"from itself":  func(from, _ *uint64, _ *Configuration) { *from = 1 },
-		"from nobody":  func(from, _ *uint64, _ *Configuration) { *from = 0 },
-		"from a queue": func(from, _ *uint64, _ *Configuration) { *from = raft.LocalAppendThread },
-		"of no term":   func(_, term *uint64, _ *Configuration) { *term = 0 },
+		"":               func(_, _ *uint64, _ *Configuration) {},
+		"no voters":      func(_, _ *uint64, c *Configuration) { c.Voters, c.Learners = nil, []uint64{1, 2, 3} },
+		"two roles":      func(_, _ *uint64, c *Configuration) { c.Learners = []uint64{2} },
+		"from itself":    func(from, _ *uint64, _ *Configuration) { *from = 1 },
+		"from replica 0": func(from, _ *uint64, _ *Configuration) { *from = 0 },
+		"from a queue":   func(from, _ *uint64, _ *Configuration) { *from = raft.LocalAppendThread },
+		"term 0":         func(_, term *uint64, _ *Configuration) { *term = 0 },
 	} {
 		b := newByHand(t, voters(3), nil)
 		from, term, conf := good(b)
@@ -166,7 +167,7 @@ func TestReceive_SnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
 		taken := b.h.SnapshotArrived(nodeID(2), testGroup, 1, from, term, 50, 1, conf)
 		b.work()
 		if taken != (what == "") || (b.install != nil) != taken {
-			t.Errorf("%q: taken %v, install %v", what, taken, b.install)
+			t.Errorf("%q: SnapshotArrived() = %v with install %v, want %v", what, taken, b.install, what == "")
 		}
 	}
 }
@@ -193,10 +194,10 @@ func TestReceive_HeartbeatBeyondALogThatWasCutInTheSameTurnIsNoPanic(t *testing.
 	receive(beat)
 	b.work()
 	if last := b.status().Last; last != 4 {
-		t.Fatalf("the log ends at %d", last)
+		t.Fatalf("the log ends at index %d, want 4", last)
 	}
 	receive(beat)
 	if err := b.h.Work(&b.fx); !errors.Is(err, ErrAmnesia) {
-		t.Errorf("it goes on: %v", err)
+		t.Errorf("Work() = %v, want ErrAmnesia", err)
 	}
 }

@@ -89,7 +89,7 @@ func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 		next, err = r.conf.changed(e.GetIndex(), r.applyConfChange(&cc), cc.GetContext())
 	}
 	if err != nil {
-		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w",
+		return fmt.Errorf("group %d, index %d: cannot decode configuration change: %w",
 			r.group, e.GetIndex(), err)
 	}
 	r.conf = next

@@ -82,7 +82,7 @@ func StateRecord(group uint32, h HardState) wal.Record {
 
 func decodeHardState(rec *wal.Record) (HardState, error) {
 	if len(rec.Payload) != hardStateBytes {
-		return HardState{}, fmt.Errorf("group %d: hard state of %d bytes in the log, want %d",
+		return HardState{}, fmt.Errorf("group %d: hard state record in the log has %d bytes, want %d",
 			rec.Group, len(rec.Payload), hardStateBytes)
 	}
 	return HardState{

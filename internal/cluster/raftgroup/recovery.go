@@ -10,7 +10,7 @@ import (
 
 // ErrGap is wrapped by the errors that report an inconsistency between a group's snapshot and its
 // log, such as missing or misplaced records.
-var ErrGap = errors.New("the snapshot and the log do not fit together")
+var ErrGap = errors.New("the snapshot and the log are inconsistent")
 
 // ErrStateLost is wrapped by the error for a replica whose hard state is missing. Such a replica no
 // longer knows how it voted, so it must never take part in an election again. It must not continue
@@ -137,13 +137,13 @@ func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 
 func unknown(rec *wal.Record) error {
 	return fmt.Errorf(
-		"group %d, index %d: log record of unknown type %d: written by a newer version? Start that version",
+		"group %d, index %d: log record of unknown type %d; if it was written by a newer version, start that version",
 		rec.Group, rec.Index, rec.Type)
 }
 
 func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 	if rec.Index == 0 {
-		return false, r.gapError("an entry without an index")
+		return false, r.gapError("an entry has no index")
 	}
 	if rec.Index == r.base.Index+1 && r.base.Index > r.onDisk.last {
 		r.onDisk.reset(r.base.Index, r.base.Term)
@@ -159,7 +159,7 @@ func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 	case rec.Index > r.last+1:
 		return false, r.missingBefore(rec.Index)
 	case rec.Index <= r.returned, !r.raft && rec.Index <= r.last:
-		return false, r.gapError("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
+		return false, r.gapError("the log goes from index %d to %d: part of it is duplicated or out of order",
 			r.last, rec.Index)
 	}
 	r.seen = max(r.seen, rec.Index)
@@ -181,7 +181,7 @@ func (r *Recovery) missingBefore(index uint64) error {
 	if r.lateStart != nil {
 		return nil
 	}
-	err := r.gapError("%s reaches index %d and the log goes on at %d: the records between them are missing; %s",
+	err := r.gapError("%s reaches index %d and the log continues at %d: the records in between are missing; %s",
 		r.source(), r.last, index, advice)
 	if r.raft && r.last == r.base.Index {
 		r.lateStart = err
@@ -229,10 +229,10 @@ func (r *Recovery) state(rec *wal.Record) error {
 		return err
 	}
 	if h.Replica <= r.gone {
-		return r.gapError("a hard state of replica %d, which was removed before", h.Replica)
+		return r.gapError("found a hard state for replica %d, which was already removed", h.Replica)
 	}
 	if r.raft && h.Term < r.hard.Term {
-		return r.gapError("the term goes from %d back to %d", r.hard.Term, h.Term)
+		return r.gapError("the term decreases from %d to %d", r.hard.Term, h.Term)
 	}
 	r.raft = true
 	r.hard = h
@@ -249,7 +249,8 @@ func (r *Recovery) NeedsParent(rec *wal.Record) bool {
 // SetMissingParent records a gap because the parent's snapshot and log cannot reproduce its state
 // as of the split.
 func (r *Recovery) SetMissingParent(o Origin) {
-	r.gap = r.gapError("it has no snapshot, and the log of group %d does not lead to its split at index %d; %s",
+	r.gap = r.gapError("it has no snapshot, and the log of group %d cannot be replayed up to its split "+
+		"at index %d; %s",
 		o.Parent, o.Index, advice)
 }
 
@@ -281,7 +282,7 @@ func (r *Recovery) reset(rec *wal.Record) error {
 		return err
 	}
 	if index > r.base.Index {
-		return r.gapError("%s reaches index %d, but a snapshot at index %d was installed: it is missing; %s",
+		return r.gapError("%s reaches index %d, but a snapshot at index %d was installed and is now missing; %s",
 			r.source(), r.base.Index, index, advice)
 	}
 	r.dropTail()
@@ -341,7 +342,8 @@ func (r *Recovery) Finish() error {
 	if r.base.Raft && !r.base.Alone && r.hard.Replica == 0 && r.gone == 0 {
 		return StateLost(r.group,
 			fmt.Sprintf(
-				"%s belongs to a group with several replicas, but the log has no term and vote of the replica here",
+				"%s belongs to a group with several replicas, but the log does not contain this "+
+					"replica's term and vote",
 				r.source()))
 	}
 	if r.seen < r.base.MustReach {
@@ -355,7 +357,8 @@ func (r *Recovery) Finish() error {
 	}
 	if r.raft && r.hard.Replica != 0 && r.hard.Commit > max(r.last, r.base.Index) {
 		return r.gapError(
-			"%s and the log reach index %d, but index %d was committed here: the newest writes are missing; %s",
+			"%s and the log reach index %d, but this replica had committed index %d: the newest writes "+
+				"are missing; %s",
 			r.source(), r.last, r.hard.Commit, advice)
 	}
 	return nil
@@ -409,17 +412,16 @@ func (r *Recovery) Applied() uint64 { return r.returned }
 // Tail returns the entries that are not known to be committed.
 func (r *Recovery) Tail() []Entry { return r.tail }
 
-const advice = "run 'vega-server check' on the data directory to see what is damaged, " +
-	"or restore a copy of the missing files"
+const advice = "run 'vega-server check' on the data directory to see what is corrupt, or restore a copy of " +
+	"the missing files"
 
 // StateLost returns an error that wraps ErrStateLost, for a group whose replica has lost its hard
 // state. why describes the evidence.
 func StateLost(group uint32, why string) error {
 	return fmt.Errorf(
-		"group %d: %w: %s: a part of the log is gone; "+
-			"restore it from a copy that is no older than the node's last moment, "+
-			"or start the node with a new, empty data directory and --join: "+
-			"it gets a new identity, and its data from the others",
+		"group %d: %w: %s: part of the log is missing; restore it from a copy that includes the node's "+
+			"last write, or start the node with a new, empty data directory and --join, so that it joins "+
+			"under a new identity and copies its data from the others",
 		group, ErrStateLost, why)
 }
 

@@ -66,25 +66,25 @@ func TestRecovery_LoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
 		applied             int
 		gap                 string // substring of the expected error; empty if none
 	}{
-		"nothing at all":                        {},
-		"log alone":                             {log: []uint64{1, 2, 3}, applied: 3},
-		"snapshot alone":                        {snapshot: 5},
-		"log goes on where the snapshot ends":   {snapshot: 5, log: []uint64{6, 7}, applied: 2},
-		"log overlaps the snapshot":             {snapshot: 5, log: []uint64{3, 4, 5, 6}, applied: 1},
-		"log ends before the snapshot":          {snapshot: 5, log: []uint64{3, 4}},
-		"log has a hole the snapshot covers":    {snapshot: 5, log: []uint64{1, 2, 6, 7}, applied: 2},
-		"log begins too late":                   {log: []uint64{2}, gap: "no snapshot reaches index 0 and the log goes on at 2"},
-		"log begins too late for the snapshot":  {snapshot: 5, log: []uint64{7}, gap: "reaches index 5 and the log goes on at 7"},
-		"a record is missing":                   {snapshot: 5, log: []uint64{6, 8, 9}, applied: 1, gap: "reaches index 6 and the log goes on at 8"},
-		"a record is there twice":               {snapshot: 5, log: []uint64{6, 6, 7}, applied: 1, gap: "twice or in the wrong place"},
-		"a covered record is there twice":       {snapshot: 5, log: []uint64{4, 4, 6}, applied: 1},
-		"the log goes back":                     {snapshot: 5, log: []uint64{6, 7, 5}, applied: 2, gap: "twice or in the wrong place"},
-		"index zero":                            {log: []uint64{0}, gap: "without an index"},
-		"fell back and the log reaches":         {snapshot: 5, mustReach: 8, log: []uint64{6, 7, 8}, applied: 3},
-		"fell back and the log ends early":      {snapshot: 5, mustReach: 8, log: []uint64{6, 7}, applied: 2, gap: "reach index 7, but the group had reached at least 8"},
-		"fell back and the log is gone":         {snapshot: 5, mustReach: 8, gap: "at least 8"},
-		"truncated and the snapshot is gone":    {mustReach: 9, gap: "at least 9"},
-		"truncated as far as the snapshot goes": {snapshot: 9, mustReach: 9, log: []uint64{10}, applied: 1},
+		"no snapshot and no log":               {},
+		"log only":                             {log: []uint64{1, 2, 3}, applied: 3},
+		"snapshot only":                        {snapshot: 5},
+		"log starts where the snapshot ends":   {snapshot: 5, log: []uint64{6, 7}, applied: 2},
+		"log overlaps the snapshot":            {snapshot: 5, log: []uint64{3, 4, 5, 6}, applied: 1},
+		"log ends before the snapshot":         {snapshot: 5, log: []uint64{3, 4}},
+		"gap covered by the snapshot":          {snapshot: 5, log: []uint64{1, 2, 6, 7}, applied: 2},
+		"log begins too late":                  {log: []uint64{2}, gap: "0 and the log continues at 2"},
+		"log begins too late for the snapshot": {snapshot: 5, log: []uint64{7}, gap: "continues at 7"},
+		"a record is missing":                  {snapshot: 5, log: []uint64{6, 8, 9}, applied: 1, gap: "at 8"},
+		"a record is there twice":              {snapshot: 5, log: []uint64{6, 6, 7}, applied: 1, gap: "duplicated"},
+		"covered duplicate":                    {snapshot: 5, log: []uint64{4, 4, 6}, applied: 1},
+		"the log goes back":                    {snapshot: 5, log: []uint64{6, 7, 5}, applied: 2, gap: "duplicated"},
+		"index zero":                           {log: []uint64{0}, gap: "has no index"},
+		"fell back and the log reaches":        {snapshot: 5, mustReach: 8, log: []uint64{6, 7, 8}, applied: 3},
+		"fell back and the log ends early":     {snapshot: 5, mustReach: 8, log: []uint64{6, 7}, applied: 2, gap: "reach index 7, but the group had reached at least 8"},
+		"fell back and the log is gone":        {snapshot: 5, mustReach: 8, gap: "at least 8"},
+		"truncated log with no snapshot":       {mustReach: 9, gap: "at least 9"},
+		"log truncated up to the snapshot":     {snapshot: 9, mustReach: 9, log: []uint64{10}, applied: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			base := BaseSnapshot{Index: c.snapshot, Term: 1, MustReach: c.mustReach}
@@ -98,17 +98,18 @@ func TestRecovery_LoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
 			}
 			err := r.Finish()
 			if len(got) != c.applied {
-				t.Errorf("applied %s", got)
+				t.Errorf("applied entries = %s, want %d entries", got, c.applied)
 			}
 			if _, raft := r.Raft(); raft {
-				t.Error("it became a Raft group")
+				t.Error("Raft() reports a hard state for a standalone group")
 			}
 			if c.gap == "" {
 				if want := c.snapshot + uint64(c.applied); err != nil || r.Applied() != want || r.Last() != want {
-					t.Errorf("applied up to %d, last %d, want %d; %v", r.Applied(), r.Last(), want, err)
+					t.Errorf("Applied() = %d, Last() = %d, want both %d; Finish() = %v, want nil",
+						r.Applied(), r.Last(), want, err)
 				}
 			} else if !errors.Is(err, ErrGap) || !strings.Contains(err.Error(), c.gap) || !strings.Contains(err.Error(), "group 1") {
-				t.Errorf("error is %v", err)
+				t.Errorf("Finish() = %v, want ErrGap for group 1 containing %q", err, c.gap)
 			}
 		})
 	}
@@ -127,136 +128,136 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 		"nothing is committed": {
 			recs: join(one(state(1, 1, 0)), run(1, 1, 2)), tail: "1@1 2@1", hard: HardState{Replica: 1, Term: 1},
 		},
-		"some are": {
+		"some entries are committed": {
 			recs:    join(one(state(1, 1, 0)), run(1, 1, 2, 3), one(state(1, 1, 2)), run(1, 4)),
 			applied: "1@1 2@1", tail: "3@1 4@1", hard: HardState{Replica: 1, Term: 1, Commit: 2},
 		},
-		"what was not is overwritten": {
+		"uncommitted entries are overwritten": {
 			recs:    join(one(state(2, 1, 0)), run(1, 1, 2, 3, 4), one(state(2, 1, 2)), run(3, 3), one(state(2, 3, 3))),
 			applied: "1@1 2@1 3@3", hard: HardState{Replica: 2, Term: 3, Commit: 3},
 		},
-		"what was is not": {
+		"committed entries cannot be overwritten": {
 			recs:    join(one(state(2, 1, 0)), run(1, 1, 2, 3), one(state(2, 1, 2)), run(3, 2)),
 			applied: "1@1 2@1", gap: "from index 3 to 2",
 		},
-		"a lone node's group gets company": {
+		"standalone group becomes a Raft group": {
 			recs:    join(run(1, 1, 2, 3), one(state(1, 1, 3)), run(1, 4, 5), one(state(1, 1, 4))),
 			applied: "1@1 2@1 3@1 4@1", tail: "5@1", hard: HardState{Replica: 1, Term: 1, Commit: 4},
 		},
-		"the records that said it was one have been given up": {
+		"first hard state was truncated": {
 			base:    BaseSnapshot{Index: 9, Term: 1, Raft: true},
 			recs:    join(run(1, 8, 9, 10, 11), run(2, 11), one(state(1, 2, 10))),
 			applied: "10@1", tail: "11@2", hard: HardState{Replica: 1, Term: 2, Commit: 10},
 		},
-		"the log begins among entries that a new leader has replaced": {
+		"log starts among entries that a new leader replaced": {
 			base:    BaseSnapshot{Index: 9, Term: 2, Raft: true},
 			recs:    join(run(1, 12, 13), run(2, 8, 9, 10), one(state(1, 2, 10))),
 			applied: "10@2", hard: HardState{Replica: 1, Term: 2, Commit: 10},
 		},
-		"the log begins among entries that a snapshot has replaced": {
+		"log starts among entries that a snapshot replaced": {
 			base: BaseSnapshot{Index: 9, Term: 2, Raft: true},
 			recs: join(run(1, 12, 13), one(ResetRecord(1, 9, 2)), one(state(1, 2, 9))),
 			hard: HardState{Replica: 1, Term: 2, Commit: 9},
 		},
-		"the log begins late, and the replacement does too": {
+		"both the log and its replacement start too late": {
 			base: BaseSnapshot{Index: 9, Term: 1, Raft: true},
 			recs: join(run(1, 12, 13), run(2, 11), one(state(1, 2, 9))),
-			gap:  "reaches index 9 and the log goes on at 12",
+			gap:  "reaches index 9 and the log continues at 12",
 		},
-		"a snapshot that came replaces what was there": {
+		"received snapshot replaces the log": {
 			base: BaseSnapshot{Index: 50, Term: 4, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3), one(ResetRecord(1, 50, 4)), one(state(3, 4, 50)), run(4, 51, 52)),
 			tail: "51@4 52@4", hard: HardState{Replica: 3, Term: 4, Commit: 50},
 		},
-		"a snapshot that came reaches into what was there": {
+		"received snapshot overlaps the log": {
 			base: BaseSnapshot{Index: 2, Term: 4, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 4)), one(state(3, 4, 2)), run(4, 3)),
 			tail: "3@4", hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
-		"a snapshot that came ends what was behind it": {
+		"received snapshot discards later entries": {
 			base: BaseSnapshot{Index: 2, Term: 1, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 1)), one(state(3, 4, 2))),
 			hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
-		"a snapshot came, and a crash before it was recorded": {
+		"crash before a received snapshot was recorded": {
 			base: BaseSnapshot{Index: 50, Term: 4, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3), one(state(3, 4, 2))),
 			hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
-		"the snapshot that came is not there": {
+		"received snapshot is missing": {
 			recs: join(one(state(3, 1, 0)), run(1, 1), one(ResetRecord(1, 50, 4)), run(4, 51)),
-			gap:  "a snapshot at index 50 was installed: it is missing",
+			gap:  "a snapshot at index 50 was installed and is now missing",
 		},
-		"the snapshot that came is not there, and nothing came after it": {
+		"received snapshot is missing and has no later entries": {
 			base:    BaseSnapshot{Index: 1, Term: 1, Raft: true},
 			recs:    join(one(state(3, 1, 0)), run(1, 1, 2), one(state(3, 4, 2)), one(ResetRecord(1, 50, 4))),
-			applied: "2@1", gap: "a snapshot at index 50 was installed: it is missing",
+			applied: "2@1", gap: "a snapshot at index 50 was installed and is now missing",
 		},
-		"a snapshot came, and a crash before it was recorded left entries of another history": {
+		"crash before a received snapshot was recorded leaves a diverged log": {
 			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3, 4, 5), one(state(3, 4, 0))),
 			hard: HardState{Replica: 3, Term: 4}, apart: true,
 		},
-		"of another history, the record of the snapshot's own index is gone": {
+		"diverged log without a record at the snapshot's index": {
 			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs: join(run(1, 4, 5), one(state(3, 4, 0))),
 			hard: HardState{Replica: 3, Term: 4}, apart: true,
 		},
-		"another history of a higher term": {
+		"diverged log with a higher term": {
 			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs: join(run(1, 1, 2, 3), run(5, 4, 5), one(state(3, 5, 0))),
 			hard: HardState{Replica: 3, Term: 5}, apart: true,
 		},
-		"nothing behind the snapshot, but another history before it": {
+		"diverged log that ends at the snapshot": {
 			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs: join(run(1, 1, 2, 3), one(state(3, 4, 0))),
 			hard: HardState{Replica: 3, Term: 4}, apart: true,
 		},
-		"a start has recorded that the snapshot replaces another history": {
+		"diverged log was reset by an earlier startup": {
 			base:    BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs:    join(run(1, 1, 2, 3, 4), one(state(3, 4, 0)), one(ResetRecord(1, 3, 4)), run(4, 4), one(state(3, 4, 4))),
 			applied: "4@4", hard: HardState{Replica: 3, Term: 4, Commit: 4},
 		},
-		"the leader has overwritten another history before the snapshot was needed": {
+		"diverged log was overwritten by the leader": {
 			base:    BaseSnapshot{Index: 3, Term: 4, Raft: true},
 			recs:    join(run(1, 1, 2, 3, 4), run(4, 2, 3, 4), one(state(3, 4, 4))),
 			applied: "4@4", hard: HardState{Replica: 3, Term: 4, Commit: 4},
 		},
-		"committed and not there": {
+		"committed entry is missing": {
 			recs:    join(one(state(1, 1, 0)), run(1, 1, 2), one(state(1, 1, 3))),
-			applied: "1@1 2@1", gap: "index 3 was committed here",
+			applied: "1@1 2@1", gap: "had committed index 3",
 		},
-		"the term goes back": {
-			recs: join(one(state(1, 5, 0)), one(state(1, 4, 0))), gap: "the term goes from 5 back to 4",
+		"term decreases": {
+			recs: join(one(state(1, 5, 0)), one(state(1, 4, 0))), gap: "the term decreases from 5 to 4",
 		},
-		"one is missing": {
-			recs: join(one(state(1, 1, 0)), run(1, 1, 3)), gap: "the log goes on at 3",
+		"entry is missing": {
+			recs: join(one(state(1, 1, 0)), run(1, 1, 3)), gap: "the log continues at 3",
 		},
-		"a replica was removed": {
+		"replica was removed": {
 			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5))),
 		},
-		"another came after it": {
+		"removed replica has a successor": {
 			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5)),
 				one(state(6, 2, 0)), run(2, 1), one(state(6, 2, 1))),
 			applied: "1@2", hard: HardState{Replica: 6, Term: 2, Commit: 1},
 		},
-		"the same came after it": {
-			recs: join(one(state(5, 1, 0)), one(GoneRecord(1, 5)), one(state(5, 2, 0))), gap: "replica 5, which was removed before",
+		"removed replica reappears": {
+			recs: join(one(state(5, 1, 0)), one(GoneRecord(1, 5)), one(state(5, 2, 0))), gap: "already removed",
 		},
-		"another came after it as a snapshot": {
+		"successor starts from a snapshot": {
 			// MustReach is from the removed replica
 			base: BaseSnapshot{Index: 70, Term: 6, Raft: true, MustReach: 900},
 			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5)),
 				one(state(6, 6, 0)), one(ResetRecord(1, 70, 6)), run(6, 71), one(state(6, 6, 71))),
 			applied: "71@6", hard: HardState{Replica: 6, Term: 6, Commit: 71},
 		},
-		"of the one that was removed only the end is left": {
+		"only the tail of a removed replica's log remains": {
 			recs: join(run(1, 150, 151), one(state(5, 1, 150)), one(GoneRecord(1, 5)), one(state(6, 2, 0)), run(2, 1), one(state(6, 2, 1))),
 
 			applied: "1@2", hard: HardState{Replica: 6, Term: 2, Commit: 1},
 		},
-		"of one that was not only the end is left": {
-			recs: join(run(1, 150, 151), one(state(5, 1, 150))), gap: "the log goes on at 150",
+		"only the tail of a live replica's log remains": {
+			recs: join(run(1, 150, 151), one(state(5, 1, 150))), gap: "the log continues at 150",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -271,7 +272,7 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			}
 			if c.gap != "" {
 				if !errors.Is(err, ErrGap) || !strings.Contains(err.Error(), c.gap) {
-					t.Errorf("error is %v", err)
+					t.Errorf("Finish() = %v, want ErrGap containing %q", err, c.gap)
 				}
 				return
 			}
@@ -281,10 +282,11 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			}
 			hard, raft := r.Raft()
 			if err != nil || tail.String() != c.tail || hard != c.hard || raft != (c.hard.Replica != 0) {
-				t.Errorf("tail %q, hard state %+v (raft: %v), %v", tail, hard, raft, err)
+				t.Errorf("tail = %q, hard state = %+v (found: %v), error = %v; want %q, %+v, nil",
+					tail, hard, raft, err, c.tail, c.hard)
 			}
 			if r.Diverged() != c.apart {
-				t.Errorf("the log and the snapshot are of different histories: %v", r.Diverged())
+				t.Errorf("Diverged() = %v, want %v", r.Diverged(), c.apart)
 			}
 		})
 	}
@@ -326,17 +328,17 @@ func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
 			}
 			if apply {
 				if i != restored+1 {
-					t.Fatalf("index %d is applied after %d", i, restored)
+					t.Fatalf("index %d was applied after %d, want consecutive indexes", i, restored)
 				}
 				restored = i
 			}
 		}
 		err := r.Finish()
 		if err == nil && restored != last {
-			t.Fatalf("restored %d of %d without an error", restored, last)
+			t.Fatalf("restored %d of %d entries without an error", restored, last)
 		}
 		if used >= floor && err != nil {
-			t.Fatalf("nothing is missing, but %v", err)
+			t.Fatalf("Finish() = %v although no records are missing, want nil", err)
 		}
 	})
 }
@@ -409,18 +411,20 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 			want = append(want, fmt.Sprintf("%d@%d", i, terms[i]))
 		}
 		if got.String() != want.String() {
-			t.Fatalf("handed out %q, committed were %q", got, want)
+			t.Fatalf("recovered committed entries %q, want %q", got, want)
 		}
 		if hard, _ := r.Raft(); hard != h {
-			t.Fatalf("hard state %+v, want %+v", hard, h)
+			t.Fatalf("hard state = %+v, want %+v", hard, h)
 		}
 		tail := r.Tail()
 		if r.Last() != uint64(len(terms)-1) || uint64(len(tail)) != r.Last()-h.Commit {
-			t.Fatalf("last %d with a tail of %d, want %d, committed %d", r.Last(), len(tail), len(terms)-1, h.Commit)
+			t.Fatalf("Last() = %d with a tail of %d entries, want last index %d with a tail after commit index %d",
+				r.Last(), len(tail), len(terms)-1, h.Commit)
 		}
 		for _, e := range tail {
 			if e.Term != terms[e.Index] || string(e.Payload) != fmt.Sprintf("%d@%d", e.Index, e.Term) {
-				t.Fatalf("tail has %d@%d %q, want term %d", e.Index, e.Term, e.Payload, terms[e.Index])
+				t.Fatalf("the tail has entry %d@%d with payload %q, want term %d",
+					e.Index, e.Term, e.Payload, terms[e.Index])
 			}
 		}
 	})
@@ -457,16 +461,17 @@ func FuzzRecovery(f *testing.F) {
 			}
 			if apply {
 				if at++; rec.Index != at {
-					t.Fatalf("index %d is applied after %d", rec.Index, at-1)
+					t.Fatalf("Add() returned index %d after %d, want consecutive indexes", rec.Index, at-1)
 				}
 			}
 			for e := r.Next(); e != nil; e = r.Next() {
 				if at++; e.Index != at {
-					t.Fatalf("index %d is handed out after %d", e.Index, at-1)
+					t.Fatalf("Next() returned index %d after %d, want consecutive indexes", e.Index, at-1)
 				}
 			}
 			if r.Applied() != at || r.Last() < at || uint64(len(r.Tail())) != r.Last()-at {
-				t.Fatalf("applied %d of %d, last %d with a tail of %d", at, r.Applied(), r.Last(), len(r.Tail()))
+				t.Fatalf("after returning index %d: Applied() = %d, Last() = %d, tail length = %d; want "+
+					"them to be consistent", at, r.Applied(), r.Last(), len(r.Tail()))
 			}
 		}
 		_ = r.Finish()

@@ -98,7 +98,7 @@ func decodeRound(b []byte) (*Round, error) {
 		d.roundEntry()
 	}
 	if d.Failed {
-		return nil, fmt.Errorf("%w: a round that is cut off", ErrMessage)
+		return nil, fmt.Errorf("%w: truncated read round", ErrMessage)
 	}
 	return q, nil
 }
@@ -227,7 +227,7 @@ func (h *Host) RoundPending() bool {
 // addRequests adds the group's requests for leadership confirmation to the round being built.
 func (r *replica) addQuestions() {
 	invariants.Check(r.commit == r.rn.BasicStatus().GetCommit(),
-		"a round begins only after all of Raft's messages were processed")
+		"a round must begin only after all Raft messages have been processed")
 	r.host.counters.ReadRounds++
 	r.reads.assignToRound(r)
 	q := &r.host.rounds

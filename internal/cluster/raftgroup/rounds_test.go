@@ -86,22 +86,22 @@ func TestReadRound_ReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
 	w := b.read()
 	asked := b.asked()
 	if !slices.Equal(nodesOf(asked), []int{2, 3, 4, 5}) {
-		t.Fatalf("asked: %v", nodesOf(asked))
+		t.Fatalf("requests were sent to nodes %v, want [2 3 4 5]", nodesOf(asked))
 	}
 	if len(b.sent(raftpb.MsgHeartbeat)) > 0 {
-		t.Error("a heartbeat for a read")
+		t.Error("the read sent a Raft heartbeat, want only round requests")
 	}
 	b.yes(asked[0])
 	if w.done {
-		t.Error("leave by two of five")
+		t.Error("the read completed with two of five confirmations")
 	}
 	b.yes(asked[0]) // a duplicate response
 	if w.done {
-		t.Error("leave by one that has answered twice")
+		t.Error("the read completed after a duplicate response")
 	}
 	b.yes(asked[3])
 	if !w.done || w.err != nil {
-		t.Errorf("no leave by three of five: %+v", w)
+		t.Errorf("after three of five confirmations, the read is %+v, want it done", w)
 	}
 }
 
@@ -128,23 +128,23 @@ func TestReadRound_DoubtfulAnswersGiveNoLeave(t *testing.T) {
 			before := b.read()
 			asked := b.asked()
 			if !slices.Equal(nodesOf(asked), []int{2, 3}) {
-				t.Fatalf("asked: %v", nodesOf(asked))
+				t.Fatalf("requests were sent to nodes %v, want [2 3]", nodesOf(asked))
 			}
 			b.yes(asked[1])
 			w := b.read() // starts a new round
 			q := b.asked()
 			if !before.done || len(q) != 1 || q[0].to != 3 {
-				t.Fatalf("the round before: %+v, asked %v", before, nodesOf(q))
+				t.Fatalf("previous read = %+v, requests sent to nodes %v; want it done and [3]", before, nodesOf(q))
 			}
 			e := q[0].entries()[0]
 			e.to = e.from
 			e.from = 2
 			answer(b, q[0], e)
 			if w.done {
-				t.Error("leave")
+				t.Error("the read completed after an invalid response")
 			}
 			if b.yes(q[0]); !w.done {
-				t.Error("no leave by a good one")
+				t.Error("the read did not complete after a valid response")
 			}
 		})
 	}
@@ -157,15 +157,15 @@ func TestReadRound_JointConfigurationNeedsBothMajorities(t *testing.T) {
 		w := b.read()
 		asked := b.asked()
 		if !slices.Equal(nodesOf(asked), []int{2, 3, 4, 5}) {
-			t.Fatalf("asked: %v", nodesOf(asked))
+			t.Fatalf("requests were sent to nodes %v, want [2 3 4 5]", nodesOf(asked))
 		}
 		b.yes(asked[2*first])
 		b.yes(asked[2*first+1])
 		if w.done {
-			t.Errorf("leave by %v alone", nodesOf(asked[2*first:2*first+2]))
+			t.Errorf("the read completed with confirmations from only nodes %v", nodesOf(asked[2*first:2*first+2]))
 		}
 		if b.yes(asked[2-2*first]); !w.done {
-			t.Error("no leave by both majorities")
+			t.Error("the read did not complete after both majorities confirmed it")
 		}
 	}
 }
@@ -176,12 +176,12 @@ func TestReadRound_ReplicaConfirmsOnlyItsOwnLeader(t *testing.T) {
 		change func(e *roundEntry)
 		yes    bool
 	}{
-		"its leader":        {func(*roundEntry) {}, true},
-		"an earlier term":   {func(e *roundEntry) { e.term = 1 }, false},
-		"a later term":      {func(e *roundEntry) { e.term = 3 }, false},
-		"another leader":    {func(e *roundEntry) { e.from = 3 }, false},
-		"another replica":   {func(e *roundEntry) { e.to = 2 }, false},
-		"a group elsewhere": {func(e *roundEntry) { e.group = testGroup + 1 }, false},
+		"its leader":       {func(*roundEntry) {}, true},
+		"an earlier term":  {func(e *roundEntry) { e.term = 1 }, false},
+		"a later term":     {func(e *roundEntry) { e.term = 3 }, false},
+		"another leader":   {func(e *roundEntry) { e.from = 3 }, false},
+		"another replica":  {func(e *roundEntry) { e.to = 2 }, false},
+		"an unknown group": {func(e *roundEntry) { e.group = testGroup + 1 }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newByHand(t, voters(3), nil)
@@ -192,11 +192,11 @@ func TestReadRound_ReplicaConfirmsOnlyItsOwnLeader(t *testing.T) {
 			b.hearRound(2, 77, false, e)
 			sent := b.asked()
 			if len(sent) != 1 || sent[0].to != 2 || !sent[0].m.Answer || sent[0].m.Seq != 77 {
-				t.Fatalf("sent: %+v", sent)
+				t.Fatalf("sent rounds = %+v, want one response to node 2 with sequence number 77", sent)
 			}
 			want := []roundEntry{{group: testGroup, to: 2, from: 1, term: 2}}
 			if got := sent[0].entries(); c.yes != slices.Equal(got, want) || (!c.yes && len(got) > 0) {
-				t.Errorf("says %+v", got)
+				t.Errorf("response entries = %+v, want a confirmation: %v", got, c.yes)
 			}
 		})
 	}
@@ -213,12 +213,12 @@ func TestReadRound_ReplicaThatHasVotedDoesNotConfirm(t *testing.T) {
 	b.hear(ask)
 	b.work()
 	if votes := b.sent(raftpb.MsgVoteResp); len(votes) != 1 || votes[0].GetReject() {
-		t.Fatalf("votes: %v", votes)
+		t.Fatalf("vote responses = %v, want one granted vote", votes)
 	}
 	b.asked()
 	b.hearRound(2, 1, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
 	if sent := b.asked(); len(sent) != 1 || len(sent[0].entries()) > 0 {
-		t.Errorf("the replica has sent %+v, want one answer without entries", sent)
+		t.Errorf("the replica sent %+v, want one response without entries", sent)
 	}
 }
 
@@ -230,12 +230,12 @@ func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied
 	b.lead()
 	w := b.read()
 	if asked := b.asked(); len(asked) > 0 {
-		t.Fatal("asked before an entry of its term is committed")
+		t.Fatal("the leader started a round before committing an entry in its term")
 	}
 	b.ack()
 	asked := b.asked()
 	if len(asked) != 2 {
-		t.Fatalf("asked when one is: %v", nodesOf(asked))
+		t.Fatalf("after the commit, requests were sent to nodes %v, want two nodes", nodesOf(asked))
 	}
 	// With a slow local disk, the followers commit the next entry before the leader can apply it.
 	b.slow = true
@@ -244,15 +244,15 @@ func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied
 	b.acksOf(2, 3)
 	later := b.read()
 	if b.yes(asked[0]); !w.done {
-		t.Error("what was committed when the round began is applied, and there is no leave")
+		t.Error("the read did not complete although its round's commit index is applied")
 	}
 	b.yes(b.asked()[0])
 	if s := b.status(); later.done || s.Commit <= s.Applied {
-		t.Errorf("leave at %+v", s)
+		t.Errorf("status = %+v, want the later read to wait for an unapplied committed entry", s)
 	}
 	b.h.Persisted(b.h.batch)
 	if b.work(); !later.done {
-		t.Error("no leave when it is applied")
+		t.Error("the later read did not complete after its commit index was applied")
 	}
 }
 
@@ -266,7 +266,7 @@ func TestReadRound_GroupTakesNoPartBeforeItsLeaderKnowsWhatIsCommitted(t *testin
 	b.r.appliedTerm-- // as if it had just been elected
 	b.yes(asked[0])
 	if asked := b.asked(); len(asked) > 0 || w.done {
-		t.Errorf("asked %v, leave %v", nodesOf(asked), w.done)
+		t.Errorf("requests were sent to nodes %v, read done = %v; want no requests and false", nodesOf(asked), w.done)
 	}
 }
 
@@ -300,12 +300,12 @@ func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	b.work()
 	asked := b.asked()
 	if len(asked) != 2 || len(asked[0].entries()) != 2 || len(asked[1].entries()) != 2 {
-		t.Fatalf("asked: %+v", asked)
+		t.Fatalf("sent rounds = %+v, want two requests with two entries each", asked)
 	}
 	b.h.Read(testGroup, &third)
 	b.work()
 	if more := b.asked(); len(more) > 0 {
-		t.Error("a round before the last is answered")
+		t.Error("a new round started before the previous round received a response")
 	}
 	b.yes(asked[0])
 	if !first.done || !second.done || third.done {
@@ -313,13 +313,14 @@ func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	}
 	next := b.asked()
 	if len(next) != 1 || len(next[0].entries()) != 1 || next[0].m.Seq == asked[0].m.Seq {
-		t.Fatalf("the next round: %+v", next)
+		t.Fatalf("next round = %+v, want one request with one entry and a new sequence number", next)
 	}
 	if b.yes(next[0]); !third.done {
-		t.Error("the third read has no leave")
+		t.Error("the third read did not complete after its round was confirmed")
 	}
 	if s := b.h.Stats(); s.ReadRounds != 3 || s.ReadRoundsOK != 3 || s.ReadsPending != 0 {
-		t.Errorf("%d rounds, %d confirmed, %d reads", s.ReadRounds, s.ReadRoundsOK, s.ReadsPending)
+		t.Errorf("ReadRounds = %d, ReadRoundsOK = %d, ReadsPending = %d; want 3, 3, 0",
+			s.ReadRounds, s.ReadRoundsOK, s.ReadsPending)
 	}
 }
 
@@ -333,35 +334,35 @@ func TestReadRound_ThoseWhoAnswerFastestAreAskedUntilTheyDoNotAnswer(t *testing.
 		w := b.read()
 		asked = b.asked()
 		if !slices.Equal(nodesOf(asked), []int{3}) {
-			t.Fatalf("asked: %v", nodesOf(asked))
+			t.Fatalf("requests were sent to nodes %v, want [3]", nodesOf(asked))
 		}
 		if b.yes(asked[0]); !w.done {
-			t.Fatal("no leave")
+			t.Fatal("the read did not complete after node 3 confirmed it")
 		}
 	}
 	w := b.read()
 	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{3}) {
-		t.Fatalf("asked: %v", nodesOf(asked))
+		t.Fatalf("requests were sent to nodes %v, want [3]", nodesOf(asked))
 	}
 	b.pass(50) // node 3 does not respond
 	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{2, 3}) {
-		t.Fatalf("after a tick without an answer, asked: %v", nodesOf(asked))
+		t.Fatalf("after a tick without a response, requests were sent to nodes %v, want [2 3]", nodesOf(asked))
 	}
 	if b.yes(asked[0]); !w.done {
-		t.Error("no leave although node 2 has answered")
+		t.Error("the read did not complete after node 2 confirmed it")
 	}
 	w = b.read()
 	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{2}) {
-		t.Errorf("then asked: %v", nodesOf(asked))
+		t.Errorf("after node 2 responded first, requests were sent to nodes %v, want [2]", nodesOf(asked))
 	}
 	if b.yes(asked[0]); !w.done {
-		t.Error("no leave")
+		t.Error("the read did not complete after node 2 confirmed it")
 	}
 	b.now += 50
 	b.h.Now(b.now)
 	b.read()
 	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{2, 3}) {
-		t.Errorf("a tick later, to see who is fastest, asked: %v", nodesOf(asked))
+		t.Errorf("one tick later, requests were sent to nodes %v, want [2 3]", nodesOf(asked))
 	}
 }
 
@@ -381,7 +382,8 @@ func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	asked := b.asked()
 	last := asked[len(asked)-1]
 	if b.yes(last); !reads[0].done || !reads[8].done {
-		t.Errorf("the last of %d questions is answered: %v, %v", len(asked), reads[0].done, reads[8].done)
+		t.Errorf("after confirming the last of %d requests, reads done = %v, %v; want true, true",
+			len(asked), reads[0].done, reads[8].done)
 	}
 	w := b.read()
 	for range 14 { // other reads keep starting rounds
@@ -389,10 +391,10 @@ func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 		beats()
 	}
 	if !b.status().Leads {
-		t.Fatal("it does not lead any more")
+		t.Fatal("the leader stepped down during the test")
 	}
 	if !errors.Is(w.err, ErrNotLeader) {
-		t.Errorf("after more than an election time-out: %+v", w)
+		t.Errorf("after an election timeout, the read is %+v, want ErrNotLeader", w)
 	}
 }
 
@@ -431,14 +433,14 @@ func TestReadRound_OverlapsOnlyOnASlowNetwork(t *testing.T) {
 	b.advance(1)
 	last := b.read()
 	if got := len(b.r.reads.asked); got > maxRounds {
-		t.Errorf("the group tracks %d unanswered rounds, want at most %d", got, maxRounds)
+		t.Errorf("the group tracks %d unconfirmed rounds, want at most %d", got, maxRounds)
 	}
 	if b.yes(first); last.done {
-		t.Error("the answer to an earlier round confirmed a later read")
+		t.Error("the response to an earlier round confirmed a later read")
 	}
 	asked := b.asked()
 	if b.yes(asked[len(asked)-1]); !last.done {
-		t.Error("the answer to the last round did not confirm the last read")
+		t.Error("the response to the last round did not confirm the last read")
 	}
 }
 
@@ -453,10 +455,10 @@ func TestReadRound_WhoLeadsNoMoreGivesNoLeave(t *testing.T) {
 	}
 	b.yes(asked[0])
 	if w.done {
-		t.Error("leave after it was refused")
+		t.Error("a late response completed a read that had already failed")
 	}
 	if s := b.h.Stats(); s.ReadsPending != 0 {
-		t.Errorf("%d reads wait", s.ReadsPending)
+		t.Errorf("ReadsPending = %d, want 0", s.ReadsPending)
 	}
 }
 
@@ -465,7 +467,7 @@ func TestReadRound_RoundThatIsDamagedIsRefused(t *testing.T) {
 	whole := appendRound(nil, 1<<60, false, e.append(nil))
 	var got *Round
 	if err := DecodeMessages(whole, func(m *Message) { got = m.Round }); err != nil || got == nil || got.Seq != 1<<60 || got.Answer {
-		t.Fatalf("DecodeMessages() gave %+v, %v, want a question with the sequence number 1<<60", got, err)
+		t.Fatalf("DecodeMessages() returned %+v, %v; want a request with sequence number 1<<60", got, err)
 	}
 	if all := (sentRound{m: got}).entries(); len(all) != 1 || all[0] != e {
 		t.Errorf("the round has the entries %+v, want only %+v", all, e)
@@ -476,12 +478,13 @@ func TestReadRound_RoundThatIsDamagedIsRefused(t *testing.T) {
 		b[0] = byte(cut - 4)
 		err := DecodeMessages(b, func(*Message) {})
 		if cut != head && !errors.Is(err, ErrMessage) {
-			t.Errorf("cut at %d of %d: %v", cut, len(whole), err)
+			t.Errorf("round truncated to %d of %d bytes: DecodeMessages() = %v, want ErrMessage",
+				cut, len(whole), err)
 		}
 	}
 	big := appendRound(nil, 1, false, []byte{0xff, 0xff, 0xff, 0xff, 0x1f, 1, 1, 1})
 	if err := DecodeMessages(big, func(*Message) {}); !errors.Is(err, ErrMessage) {
-		t.Errorf("a group beyond 32 bits: %v", err)
+		t.Errorf("group ID wider than 32 bits: DecodeMessages() = %v, want ErrMessage", err)
 	}
 }
 
@@ -529,7 +532,7 @@ func BenchmarkRound(b *testing.B) {
 				fx.Reset()
 			}
 			if w != countReads(b.N*groups) {
-				b.Fatalf("%d of %d reads", w, b.N*groups)
+				b.Fatalf("%d reads completed, want %d", w, b.N*groups)
 			}
 		})
 	}

@@ -191,7 +191,7 @@ func (l *Loop) receive(f Frame) {
 		}
 	})
 	if err != nil {
-		l.o.Logger.Error("a frame from a peer cannot be read", "peer", f.From, "err", err)
+		l.o.Logger.Error("cannot decode a frame from a peer", "peer", f.From, "err", err)
 	}
 }
 
@@ -239,7 +239,7 @@ func (h *Host) SetAbstaining(abstains bool) { h.abstains = abstains }
 func (r *replica) step(m *raftpb.Message) {
 	defer func() {
 		if p := recover(); p != nil && r.host.failed == nil {
-			r.host.failed = fmt.Errorf("group %d: %w: a %v of replica %d at term %d: %v",
+			r.host.failed = fmt.Errorf("group %d: %w: %v from replica %d at term %d: %v",
 				r.group, ErrImpossible, m.GetType(), m.GetFrom(), m.GetTerm(), p)
 		}
 	}()

@@ -52,16 +52,16 @@ func TestSpare_GetsSeveralCommitsInOneFrame(t *testing.T) {
 		b.write("v")
 		b.acksOf(2)
 	}
-	b.expectEntries("at once", 3, 0)
+	b.expectEntries("immediately", 3, 0)
 	if got, want := b.h.WakeAt(), b.now+testSpareDelayMs; got != want {
-		t.Errorf("WakeAt is %d, want %d", got, want)
+		t.Errorf("WakeAt() = %d, want %d", got, want)
 	}
 	b.passMs(testSpareDelayMs - 1)
 	b.expectEntries("before the delay has passed", 0, 0)
 	b.passMs(1)
 	b.expectEntries("after the delay", 0, 3)
 	if at := b.h.WakeAt(); at != 0 {
-		t.Errorf("WakeAt is %d, although nothing waits", at)
+		t.Errorf("WakeAt() = %d with no delayed appends, want 0", at)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestSpare_TakesThePlaceOfASilentFollower(t *testing.T) {
 	if !slices.ContainsFunc(b.sent(raftpb.MsgApp), func(m *raftpb.Message) bool {
 		return m.GetTo() == 3 && len(m.GetEntries()) == 1
 	}) {
-		t.Error("the only follower that answers has to wait")
+		t.Error("the append to the only responsive follower was delayed")
 	}
 }
 
@@ -86,7 +86,7 @@ func TestSpare_FrameHasALimitInBytes(t *testing.T) {
 	for range 4 {
 		b.write(strings.Repeat("v", maxSpareBytes/4))
 	}
-	b.expectEntries("at once", 4, 4)
+	b.expectEntries("immediately", 4, 4)
 }
 
 func TestSpare_DoesNotWaitWhileTheCoordinatorUsesTheGroup(t *testing.T) {
@@ -95,7 +95,7 @@ func TestSpare_DoesNotWaitWhileTheCoordinatorUsesTheGroup(t *testing.T) {
 	g.leadWithSpare()
 	g.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "fence")})
 	g.work()
-	g.expectEntries("a message of the coordinator", 1, 1)
+	g.expectEntries("after an urgent entry", 1, 1)
 
 	g.passMs(noSpareMs)
 	g.write("v")
@@ -111,7 +111,7 @@ func TestSpare_KeepsNoLargeBuffer(t *testing.T) {
 	}
 	b.work()
 	if kept := cap(b.h.spare[nodeID(3)].messages); kept > maxKeptSpareBytes {
-		t.Errorf("a buffer of %d bytes is kept", kept)
+		t.Errorf("retained a buffer of %d bytes, want at most %d", kept, maxKeptSpareBytes)
 	}
 }
 

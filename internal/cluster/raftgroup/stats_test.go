@@ -15,7 +15,7 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	l := c.mustLead()
 	c.run(500)
 	if s := l.host.Stats(); s.Leaders != 1 || s.Followers != 0 || s.ElectionsWon != 1 || s.Elections < 1 || s.LeaderChanges < 1 || s.Laggards != 0 {
-		t.Errorf("the leader counts %+v", s)
+		t.Errorf("leader's Stats() = %+v, want one leader that won one election and no laggards", s)
 	}
 	var wrote, lost told
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &wrote})
@@ -23,10 +23,11 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	l.host.Read(testGroup, &readTold{})
 	c.run(300)
 	if s := l.host.Stats(); s.Applied != 1 || s.Refused+s.Unknown != 0 || s.ReadRounds != 1 || s.ReadRoundsOK != 1 || s.LogMemoryBytes == 0 || s.ApplyLag != 0 || s.ProposalsPending != 0 {
-		t.Errorf("after a write and a read %+v", s)
+		t.Errorf("after a write and a read, Stats() = %+v, want one applied write, one confirmed round and "+
+			"nothing pending", s)
 	}
 	if waiting := l.host.PendingBytes(); waiting != 0 {
-		t.Errorf("%d bytes wait, and there is nothing to wait for", waiting)
+		t.Errorf("PendingBytes() = %d with no writes in flight, want 0", waiting)
 	}
 
 	c.isolate(l, true)
@@ -34,34 +35,35 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	l.host.Read(testGroup, &readTold{})
 	c.run(100)
 	if s := l.host.Stats(); s.ProposalsPending != 1 || s.ReadsPending != 1 {
-		t.Errorf("with a write and a read under way %+v", s)
+		t.Errorf("Stats() = %+v, want one pending proposal and one pending read", s)
 	}
 	early := told{early: true}
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: statemachine.AnswerEarly})
 	c.run(100)
 	if waiting, both := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k", "lost as well")); waiting != int64(both) {
-		t.Errorf("%d bytes wait, and %d should: who is satisfied early does not shorten what waits", waiting, both)
+		t.Errorf("PendingBytes() = %d, want %d, which includes the write that was acknowledged early", waiting, both)
 	}
 	c.run(5000)
 	if waiting := l.host.PendingBytes(); waiting != 0 {
-		t.Errorf("%d bytes wait at the leader that was cut off", waiting)
+		t.Errorf("PendingBytes() = %d on the isolated leader, want 0", waiting)
 	}
 	if s := l.host.Stats(); s.LeadsLost != 1 || s.Leaderless != 1 || s.Unknown+s.Refused != 1 || s.ReadsFailed != 1 || s.ProposalsPending+s.ReadsPending != 0 {
-		t.Errorf("the leader that was cut off counts %+v", s)
+		t.Errorf("isolated leader's Stats() = %+v, want one lost leadership, one failed write, one failed "+
+			"read and nothing pending", s)
 	}
 	next := c.mustLead()
 	if s := next.host.Stats(); next == l || s.ElectionsWon != 1 || s.Laggards != 1 {
-		t.Errorf("the next leader counts %+v", s)
+		t.Errorf("new leader's Stats() = %+v, want one election won and one laggard", s)
 	}
 	c.isolate(l, false)
 	c.run(2000)
 	if s := next.host.Stats(); s.Laggards != 0 || s.MostLag != 0 {
-		t.Errorf("when all are back %+v", s)
+		t.Errorf("after reconnecting, Stats() = %+v, want no lag", s)
 	}
 	next.host.Transfer(testGroup, l.replica())
 	c.run(1000)
 	if s := next.host.Stats(); s.Transfers != 1 || s.LeadsLost != 1 || s.Followers != 1 {
-		t.Errorf("after handing over %+v", s)
+		t.Errorf("after the transfer, Stats() = %+v, want one transfer, one lost leadership and one follower", s)
 	}
 }
 
@@ -94,10 +96,10 @@ func TestStats_PutThatWantsTheLeadersWordAloneDoesNotWaitForTheMajority(t *testi
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k2", "v"), Waiter: &late})
 	c.run(150)
 	if !early.done || !early.early || len(early.results) != 1 || early.results[0].Version == 0 {
-		t.Errorf("answered %+v", early)
+		t.Errorf("early write = %+v, want it acknowledged by the leader with one result and a version", early)
 	}
 	if late.done {
-		t.Error("a write that waits for the majority was answered without it")
+		t.Error("an ordinary write was acknowledged without a quorum")
 	}
 }
 

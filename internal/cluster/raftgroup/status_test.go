@@ -15,6 +15,7 @@ func TestStatus_NeverReportsLeadershipInAnotherLeadersTerm(t *testing.T) {
 	b.ack()
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1)) // replica 2 is now the leader
 	if s := b.status(); s.Leads && s.Term != term {
-		t.Errorf("led in term %d, and says that it leads in term %d", term, s.Term)
+		t.Errorf("the replica was the leader in term %d, but Status() reports it as the leader in term %d",
+			term, s.Term)
 	}
 }

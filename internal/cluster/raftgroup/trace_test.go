@@ -20,7 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-var update = flag.Bool("update", false, "write the output in testdata/traces anew")
+var update = flag.Bool("update", false, "regenerate the expected output in testdata/traces")
 
 // TestTraces_AreTrue runs the data-driven tests in testdata/traces. Each file contains commands for
 // a small cluster, together with their expected output. The README.md in that directory describes
@@ -33,7 +33,7 @@ func TestTraces_AreTrue(t *testing.T) {
 	}
 	files, err := filepath.Glob("testdata/traces/*.txt")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no traces: %v", err)
+		t.Fatalf("found no trace files (error %v)", err)
 	}
 	for _, path := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {

@@ -237,7 +237,7 @@ func (n *traced) reconfigure(args []datadriven.CmdArg) {
 			case "remove":
 				c.Remove = append(c.Remove, id)
 			default:
-				n.t.Fatalf("reconfigure cannot %s", a.Key)
+				n.t.Fatalf("reconfigure: unknown argument %s", a.Key)
 			}
 		}
 	}

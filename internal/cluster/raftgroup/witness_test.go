@@ -71,7 +71,8 @@ func (v *witness) look(w *world) {
 		}
 		now := reign{s.Replica, n.life}
 		if other, led := v.leaders[s.Term]; led && other != now {
-			v.fatalf("replicas %d and %d both lead in term %d, in lives %d and %d of their nodes", other.replica, s.Replica, s.Term, other.life, n.life)
+			v.fatalf("replicas %d and %d were both leaders in term %d, in incarnations %d and %d of their nodes",
+				other.replica, s.Replica, s.Term, other.life, n.life)
 		}
 		v.leaders[s.Term] = now
 	}
@@ -87,7 +88,8 @@ func (v *witness) applied(n *node, index, term uint64, payload []byte) {
 		return
 	}
 	if e.term != term || e.payload != string(payload) {
-		v.fatalf("index %d is %q of term %d on node %d, and %q of term %d on node %d", index, e.payload, e.term, e.by, payload, term, n.index)
+		v.fatalf("index %d is %q from term %d on node %d, but %q from term %d on node %d",
+			index, e.payload, e.term, e.by, payload, term, n.index)
 	}
 }
 
@@ -97,7 +99,7 @@ func (v *witness) reached(m *machine) {
 	index := m.group.State().Index
 	digest := m.digest()
 	if other, seen := v.digests[index]; seen && other != digest {
-		v.fatalf("at index %d node %d has another state than others had", index, m.n.index)
+		v.fatalf("at index %d, the state of node %d differs from the state of the other nodes", index, m.n.index)
 	}
 	v.digests[index] = digest
 }
@@ -146,7 +148,8 @@ func (v *witness) know(index uint64, n *node, from string) {
 // saw checks that a read observed at least index floor.
 func (v *witness) saw(n *node, index, floor uint64, what string) {
 	if index < floor {
-		v.fatalf("at %d %s on node %d shows index %d, %d was known when it began, and now is %d by %s\n%s", n.w.now, what, n.index, index, floor, v.known, v.from, n.w.describe())
+		v.fatalf("at time %d, %s on node %d observed index %d, want at least %d; the highest known index "+
+			"is now %d, from %s\n%s", n.w.now, what, n.index, index, floor, v.known, v.from, n.w.describe())
 	}
 	// A follower may have applied entries that a leader with a slower disk has not. Only reads on
 	// the leader are recorded, because package node sends linearizable reads only to leaders.
@@ -164,7 +167,7 @@ func (o *op) Failed(err error) {
 
 func (o *op) end(err error) {
 	if o.over {
-		o.v.fatalf("%q on node %d is answered twice: %v, then %v", o.tag, o.n.index, o.err, err)
+		o.v.fatalf("%q on node %d was notified twice: first with %v, then with %v", o.tag, o.n.index, o.err, err)
 	}
 	o.over = true
 	o.err = err
@@ -195,7 +198,7 @@ func (v *witness) verdict() {
 	for index, e := range v.entries {
 		if tag := tagOf(e.payload); tag != "" {
 			if other, twice := at[tag]; twice {
-				v.fatalf("%q is at index %d and at %d", tag, other, index)
+				v.fatalf("%q was committed twice, at indexes %d and %d", tag, other, index)
 			}
 			at[tag] = index
 		}
@@ -205,9 +208,9 @@ func (v *witness) verdict() {
 		switch {
 		case o.read || o.tag == "":
 		case o.err == nil && index != o.index:
-			v.fatalf("%q was acknowledged at index %d, and is at %d", o.tag, o.index, index)
+			v.fatalf("%q was acknowledged at index %d, but committed at index %d", o.tag, o.index, index)
 		case (errors.Is(o.err, ErrNotLeader) || errors.Is(o.err, ErrTimeout)) && is:
-			v.fatalf("%q was refused for good (%v), and is at index %d", o.tag, o.err, index)
+			v.fatalf("%q was rejected (%v), but committed at index %d", o.tag, o.err, index)
 		}
 	}
 }

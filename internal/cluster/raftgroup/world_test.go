@@ -119,7 +119,7 @@ func (w *world) until(what string, ok func() bool) {
 		}
 		w.step()
 	}
-	w.witness.fatalf("not within a minute: %s\n%s", what, w.describe())
+	w.witness.fatalf("timed out after a simulated minute waiting for: %s\n%s", what, w.describe())
 }
 
 // describe returns the pending operations and the state of every node, for use in failure messages.
@@ -134,7 +134,7 @@ func (w *world) describe() string {
 	for _, n := range w.nodes {
 		s, ok := n.status()
 		if !ok {
-			fmt.Fprintf(&b, "node %d: runs %v, no replica, gone %d\n", n.index, n.host != nil, n.gone)
+			fmt.Fprintf(&b, "node %d: running %v, no replica, gone %d\n", n.index, n.host != nil, n.gone)
 			continue
 		}
 		fmt.Fprintf(&b, "node %d: replica %d %v term %d leader %d commit %d applied %d last %d installing %v conf %d voters %v learners %v outgoing %v\n",
@@ -262,7 +262,7 @@ func (w *world) follower() *node {
 			return n
 		}
 	}
-	w.t.Fatal("no follower")
+	w.t.Fatal("the group has no voter other than the leader")
 	return nil
 }
 
@@ -287,7 +287,7 @@ func (w *world) heal() {
 func (w *world) quiesce() {
 	w.t.Helper()
 	w.heal()
-	w.until("all replicas are equal and everybody is answered", func() bool {
+	w.until("all replicas to converge and all operations to complete", func() bool {
 		l := w.leader()
 		if l == nil {
 			return false

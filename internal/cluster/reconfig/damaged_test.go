@@ -34,15 +34,15 @@ func gives(id, revision uint64) Action {
 func TestDamagedReplica_IsRemovedBeforeAnotherIsMade(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.hurt(3)
-	s.wants(t, "it goes", gives(3, 3))
-	s.wants(t, "that is under way", Action{})
+	s.wants(t, "corrupt voter", gives(3, 3))
+	s.wants(t, "removal in flight", Action{})
 	s = newScene([]int{1, 2, 3}, 4)
 	s.hurt(4)
-	s.wants(t, "so does a learner", gives(4, 3))
+	s.wants(t, "corrupt learner", gives(4, 3))
 	s = newScene([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
 	s.hurt(2)
-	s.wants(t, "before the next move", gives(2, 4))
+	s.wants(t, "corrupt voter while a move is pending", gives(2, 4))
 }
 
 // After a corrupt replica has been removed, the meta group gives it a new ID in the target. The
@@ -52,12 +52,12 @@ func TestDamagedReplica_ReplicaThatTookTheDamagedOnesPlaceIsAddedUnderANewID(t *
 	s.hurt(3)
 	s.pl.Target = append(target(1, 2), meta.Replica{Node: node(3), ID: 4})
 	s.pl.Revision = 4
-	s.wants(t, "the new one on the same node", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(3)}}}))
+	s.wants(t, "new ID on the same node", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(3)}}}))
 }
 
 func TestDamagedReplica_StaysWhileTheOthersAreNoMajority(t *testing.T) {
 	for what, s := range map[string]*scene{
-		"one of two": newScene([]int{1, 2}), "two of three": newScene([]int{1, 2, 3}), "three of five": newScene([]int{1, 2, 3, 4, 5}),
+		"one of two corrupt": newScene([]int{1, 2}), "two of three corrupt": newScene([]int{1, 2, 3}), "three of five corrupt": newScene([]int{1, 2, 3, 4, 5}),
 	} {
 		s.hurt(2, 3, 4)
 		s.wants(t, what, Action{})
@@ -65,11 +65,11 @@ func TestDamagedReplica_StaysWhileTheOthersAreNoMajority(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.hurt(3)
 	s.progress(2).Active = false
-	s.wants(t, "one of the two that stay is away", Action{})
+	s.wants(t, "one of the two intact voters is inactive", Action{})
 	s = newScene([]int{1, 2, 3})
 	s.st.Group = 0
 	s.v.Damaged = func(uint32, raftgroup.Replica) bool { return true }
-	s.wants(t, "the meta group is none of this", Action{})
+	s.wants(t, "meta group", Action{})
 }
 
 func TestDamagedReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T) {
@@ -84,29 +84,30 @@ func TestDamagedReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T)
 	s := silent(newScene([]int{1, 2}, 4))
 	s.progress(4).Active = false
 	s.progress(4).CaughtUp = false
-	s.wants(t, "without a split, the learner may return", Action{})
+	s.wants(t, "silent learner without a reserved split", Action{})
 	splitting = true
-	s.wants(t, "the learner is removed", change(raftgroup.Change{Remove: []uint64{4}}))
+	s.wants(t, "silent learner with a reserved split", change(raftgroup.Change{Remove: []uint64{4}}))
 
 	s = silent(newScene([]int{1, 2}))
-	s.wants(t, "it is not added again", Action{})
+	s.wants(t, "learner removed, node still silent", Action{})
 	s.v.Heard = func(ring.NodeID) bool { return true }
-	s.wants(t, "until its node answers", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
+	s.wants(t, "learner removed, node responsive again",
+		change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
 }
 
 func TestReplacedReplica_IsRemovedOnlyWhileAllOtherVotersAreAvailable(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.pl.Replace = 3
 	s.progress(2).Active = false
-	s.wants(t, "another voter is away", Action{})
+	s.wants(t, "another voter is inactive", Action{})
 	s.progress(2).Active = true
-	s.wants(t, "all others are back", Action{Change: &raftgroup.Change{Remove: []uint64{3}, Revision: 3}})
+	s.wants(t, "all other voters are active", Action{Change: &raftgroup.Change{Remove: []uint64{3}, Revision: 3}})
 
 	s = newScene([]int{1, 2})
 	s.pl.Replace = 3
-	s.wants(t, "it is gone already", Action{})
+	s.wants(t, "replica already removed", Action{})
 
 	s = newScene([]int{1, 2, 3})
 	s.pl.Replace = 1
-	s.wants(t, "it is the leader", Action{Transfer: 2})
+	s.wants(t, "replica is the leader", Action{Transfer: 2})
 }

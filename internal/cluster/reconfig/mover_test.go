@@ -75,7 +75,7 @@ func (s *scene) progress(id uint64) *raftgroup.Progress {
 func (s *scene) wants(t *testing.T, what string, want Action) {
 	t.Helper()
 	if got := s.drive(); !reflect.DeepEqual(got, want) {
-		t.Fatalf("%s: %+v (change %+v), want %+v (change %+v)", what, got, got.Change, want, want.Change)
+		t.Fatalf("%s: Drive() = %+v (change %+v), want %+v (change %+v)", what, got, got.Change, want, want.Change)
 	}
 }
 
@@ -94,14 +94,14 @@ func TestMover_ConfigurationIsReportedOnceBeforeAnythingElse(t *testing.T) {
 	report := Action{Report: &meta.GroupReport{Group: 1, Index: 7, Replicas: []meta.Replica{
 		{Node: node(1), ID: 1}, {Node: node(2), ID: 2}, {Node: node(3), ID: 3, Role: meta.Learner},
 	}}}
-	s.wants(t, "the state does not know it", report)
-	s.wants(t, "it has been reported", Action{})
+	s.wants(t, "meta state is behind", report)
+	s.wants(t, "already reported", Action{})
 	s.m.NotReported(1)
-	s.wants(t, "the report was lost", report)
+	s.wants(t, "report was lost", report)
 	s.pl.ActualIndex = 7
-	s.wants(t, "the state knows it", change(raftgroup.Change{Promote: []uint64{3}}))
+	s.wants(t, "meta state has caught up", change(raftgroup.Change{Promote: []uint64{3}}))
 	s.pl.ActualIndex = 9
-	s.wants(t, "the state is ahead of this leader", Action{})
+	s.wants(t, "meta state is ahead of the leader", Action{})
 }
 
 func TestMover_NothingIsChangedAtTheWrongTime(t *testing.T) {
@@ -122,27 +122,27 @@ func TestMover_NothingIsChangedAtTheWrongTime(t *testing.T) {
 func TestMover_MoveGoesByALearnerThatHasCaughtUp(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
-	s.wants(t, "first the learner", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
-	s.wants(t, "that is under way", Action{})
+	s.wants(t, "new replica is missing", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
+	s.wants(t, "change in flight", Action{})
 	s.now = s.now.Add(stepTimeout)
-	s.wants(t, "it seems to be lost", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
+	s.wants(t, "change timed out", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
 
 	s = newScene([]int{1, 2, 3}, 4)
 	s.retarget(1, 2, 4)
 	s.progress(4).CaughtUp = false
-	s.wants(t, "it has not caught up", Action{})
+	s.wants(t, "learner has not caught up", Action{})
 	s.progress(4).CaughtUp = true
 	s.progress(2).Loading = true
-	s.wants(t, "a voter that stays is loading", Action{})
+	s.wants(t, "a remaining voter is loading a snapshot", Action{})
 	s.progress(2).Loading = false
-	s.wants(t, "then one change", change(raftgroup.Change{Promote: []uint64{4}, Remove: []uint64{3}}))
+	s.wants(t, "all replicas are ready", change(raftgroup.Change{Promote: []uint64{4}, Remove: []uint64{3}}))
 }
 
 func TestMover_NoChangeWithoutMostOfTheTarget(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2)
 	s.progress(2).Active = false
-	s.wants(t, "one of two", Action{})
+	s.wants(t, "one of two target voters active", Action{})
 	s.progress(2).Active = true
 	s.wants(t, "both", change(raftgroup.Change{Remove: []uint64{3}}))
 }
@@ -150,25 +150,25 @@ func TestMover_NoChangeWithoutMostOfTheTarget(t *testing.T) {
 func TestMover_LeaderRemovesEverybodyButItself(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(2, 3)
-	s.wants(t, "it hands over first", Action{Transfer: 2})
+	s.wants(t, "leader is not in the target", Action{Transfer: 2})
 	s = newScene([]int{1, 2})
 	s.pl.Target = []meta.Replica{{Node: node(1), ID: 1, Role: meta.Learner}, {Node: node(2), ID: 2}}
 	s.st.Group = 0
-	s.wants(t, "nor does it make itself a learner", Action{Transfer: 2})
+	s.wants(t, "leader is a learner in the target", Action{Transfer: 2})
 }
 
 func TestMover_MovesThatTidyAreSpacedAndThoseThatHealAreNot(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
 	add := change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}})
-	s.wants(t, "the first", add)
+	s.wants(t, "first rebalancing move", add)
 	s.st.Group = 2
-	s.wants(t, "another at once", Action{})
+	s.wants(t, "second rebalancing move at the same time", Action{})
 	s.progress(3).Active = false
-	s.wants(t, "one that heals", add)
+	s.wants(t, "move that replaces an inactive voter", add)
 	s.progress(3).Active = true
 	s.st.Group, s.now = 3, s.now.Add(maxMoveInterval)
-	s.wants(t, "another later", add)
+	s.wants(t, "rebalancing move after the interval", add)
 }
 
 func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
@@ -176,37 +176,37 @@ func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
 	s.pl.Target = target(2, 3, 1)
 	s.rest[node(2)] = true
 	s.progress(3).CaughtUp = false
-	s.wants(t, "nobody is fit", Action{})
+	s.wants(t, "no preferred replica can lead", Action{})
 	s.progress(3).CaughtUp = true
 	s.m.PinLeader(1, s.now.Add(time.Minute))
-	s.wants(t, "it is held", Action{})
+	s.wants(t, "leader is pinned", Action{})
 	s.m.PinLeader(1, time.Time{})
 	s.m.KeepLeaders = true
-	s.wants(t, "all leaders are kept", Action{})
+	s.wants(t, "KeepLeaders is set", Action{})
 	s.m.KeepLeaders = false
-	s.wants(t, "the next best", Action{Transfer: 3})
-	s.wants(t, "that is under way", Action{})
+	s.wants(t, "only the second choice can lead", Action{Transfer: 3})
+	s.wants(t, "transfer in flight", Action{})
 	delete(s.rest, node(2))
 	s.now = s.now.Add(TransferInterval)
-	s.wants(t, "the best", Action{Transfer: 2})
+	s.wants(t, "first choice can lead", Action{Transfer: 2})
 	s.now = s.now.Add(TransferInterval)
 	s.st.Group = 0
-	s.wants(t, "the meta group stays", Action{})
+	s.wants(t, "meta group", Action{})
 	s.pl.Target = target(1, 2, 3)
 	s.st.Group = 1
-	s.wants(t, "it is preferred itself", Action{})
+	s.wants(t, "leader is already the first choice", Action{})
 	s.v.Declines = true
-	s.wants(t, "it wants none", Action{Transfer: 2})
+	s.wants(t, "node declines leadership", Action{Transfer: 2})
 }
 
 func TestMover_EmptyPartitionsGetTheirLeadersWithoutSpacing(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.pl.Target = target(2, 1, 3)
-	s.wants(t, "the first partition", Action{Transfer: 2})
+	s.wants(t, "first partition", Action{Transfer: 2})
 	s.st.Group = 2
-	s.wants(t, "a second one with keys", Action{})
+	s.wants(t, "second partition, with keys", Action{})
 	s.v.Empty = func(uint32) bool { return true }
-	s.wants(t, "a second one without keys", Action{Transfer: 2})
+	s.wants(t, "second partition, empty", Action{Transfer: 2})
 }
 
 func TestMover_LearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
@@ -214,16 +214,16 @@ func TestMover_LearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
 	s.retarget(1, 2, 3)
 	s.progress(3).Active = false
 	s.progress(3).CaughtUp = false
-	s.wants(t, "at first", Action{})
+	s.wants(t, "learner has just become inactive", Action{})
 	s.now = s.now.Add(defaultLearnerTimeout - 1)
 	s.deaf[node(3)] = true
-	s.wants(t, "its node is gone", Action{})
+	s.wants(t, "learner's node is silent", Action{})
 	delete(s.deaf, node(3))
-	s.wants(t, "its node is back", Action{})
+	s.wants(t, "learner's node is responsive again", Action{})
 	s.now = s.now.Add(defaultLearnerTimeout)
 	want := change(raftgroup.Change{Remove: []uint64{3}})
 	want.Lost = 3
-	s.wants(t, "its node has been there all the time", want)
+	s.wants(t, "node was responsive for the whole timeout", want)
 }
 
 func TestMover_WhatANodeKeepsAndWhatItMakes(t *testing.T) {
@@ -233,17 +233,18 @@ func TestMover_WhatANodeKeepsAndWhatItMakes(t *testing.T) {
 	for i, unwanted := range []bool{1: false, 2: false, 3: true} {
 		s.st.Replica = uint64(i)
 		if got := Unwanted(&s.st, &s.pl, node(i)); i > 0 && got != unwanted {
-			t.Errorf("replica %d: unwanted %v", i, got)
+			t.Errorf("Unwanted(replica %d) = %v, want %v", i, got, unwanted)
 		}
 	}
 	s.st.Replica = 2
 	if !Unwanted(&s.st, &s.pl, node(3)) {
-		t.Error("another node's replica is kept")
+		t.Error("Unwanted = false for a replica that the target places on another node, want true")
 	}
 	if s.st.Installing = true; Unwanted(&s.st, &s.pl, node(3)) {
-		t.Error("a replica is dropped while it is being filled")
+		t.Error("Unwanted = true for a replica that is installing a snapshot, want false")
 	}
 	if !ShouldCreate(&s.pl, node(2), 2, 1) || ShouldCreate(&s.pl, node(2), 2, 2) || ShouldCreate(&s.pl, node(3), 2, 0) || ShouldCreate(&s.pl, node(1), 1, 0) {
-		t.Error("only a replica that the target has, and that was not dropped before, is welcome")
+		t.Error("ShouldCreate must be true only for a replica that the target places on the node and that " +
+			"was not deleted before")
 	}
 }

@@ -30,7 +30,8 @@ func TestSpacing_NoWindowHoldsMoreThanItsShare(t *testing.T) {
 						end++
 					}
 					if n := end - i; n > most {
-						t.Fatalf("%d partitions, %v apart: %d in %v, at most %d are promised", partitions, s.interval, n, window, most)
+						t.Fatalf("%d partitions, interval %v: %d operations started within %v, want at most %d",
+							partitions, s.interval, n, window, most)
 					}
 				}
 			}
@@ -43,7 +44,8 @@ func TestSpacing_WhatIsSpacedIsNotSlowedByRareLooks(t *testing.T) {
 		s := newSpacing(movesSpread, partitions, maxMoveInterval)
 		n := len(begun(s, rand.New(rand.NewPCG(2, uint64(partitions)))))
 		if want := int(time.Minute / s.interval); n < want*9/10 {
-			t.Errorf("%d partitions, %v apart: %d in a minute, want about %d", partitions, s.interval, n, want)
+			t.Errorf("%d partitions, interval %v: %d operations started in a minute, want about %d",
+				partitions, s.interval, n, want)
 		}
 	}
 }
@@ -58,6 +60,6 @@ func TestSpacing_PauseIsNotFollowedByABurst(t *testing.T) {
 		n++
 	}
 	if n != 1 {
-		t.Errorf("%d at once after a pause", n)
+		t.Errorf("%d operations started at the same time after a pause, want 1", n)
 	}
 }

@@ -18,7 +18,7 @@ const (
 )
 
 // ErrTruncated is returned when a message is shorter than its header or length fields require.
-var ErrCutOff = errors.New("a message of the relay is cut off")
+var ErrCutOff = errors.New("truncated relay message")
 
 // Append appends the encoding of r to dst and returns the extended slice.
 func (r *Report) Append(dst []byte) []byte {

@@ -65,7 +65,7 @@ func TestTable_OneAnswerRepairsLostAndLateUpdates(t *testing.T) {
 			}
 		}
 		if !r.take(t, table.Since(r.cursor)) || !maps.Equal(r.states, want) {
-			t.Fatalf("seed %d: the node has %q instead of %q", seed, r.states, want)
+			t.Fatalf("seed %d: receiver's states = %q, want %q", seed, r.states, want)
 		}
 	}
 }
@@ -83,14 +83,14 @@ func TestTable_RepeatedReportsAreNoNews(t *testing.T) {
 	cursor, _ := Cursor{}.After(&first)
 	report()
 	if u, ok := table.News(); ok {
-		t.Errorf("news without a change: %+v", u)
+		t.Errorf("after identical reports, Publish() = %+v, want no update", u)
 	}
 	if u := table.Since(cursor); len(u.Append(nil)) != updateBytes {
-		t.Errorf("the answer to a node that lacks nothing is %+v", u)
+		t.Errorf("Since(up-to-date cursor) = %+v, want an empty update", u)
 	}
 	table.Set(Entry{ring.NodeID{7}, 2, []byte("state")})
 	if u, _ := table.News(); len(u.Entries) != 1 || u.Entries[0].Boot != 2 {
-		t.Errorf("the news after a restart is %+v", u)
+		t.Errorf("after a restart, Publish() = %+v, want one entry with Boot 2", u)
 	}
 }
 
@@ -105,14 +105,14 @@ func TestTable_DropsSilentAndRemovedNodes(t *testing.T) {
 	table.News()
 	table.SetMembers(func(node ring.NodeID) bool { return node != removed }, []ring.NodeID{silent})
 	if u, ok := table.News(); !ok || len(u.Silent) != 1 || u.Silent[0] != silent {
-		t.Errorf("the news of a silent node is %+v", u)
+		t.Errorf("after a node went silent, Publish() = %+v, want that node listed as silent", u)
 	}
 	if u := table.Since(Cursor{}); len(u.Entries) != 1 || u.Entries[0].Node != heard {
-		t.Errorf("a new node gets %+v", u.Entries)
+		t.Errorf("Since(zero cursor) returned entries %+v, want only the responsive member", u.Entries)
 	}
 	table.Heard(silent)
 	if u, ok := table.News(); !ok || len(u.Silent) != 0 {
-		t.Errorf("the news of a node that is back is %+v", u)
+		t.Errorf("after Heard, Publish() = %+v, want an update with no silent nodes", u)
 	}
 }
 
@@ -123,10 +123,10 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if u, err := DecodeUpdate(b); err == nil && !bytes.Equal(u.Append(nil), b) {
-			t.Errorf("%x is decoded as %+v", b, u)
+			t.Errorf("DecodeUpdate(%x) = %+v, which encodes to different bytes", b, u)
 		}
 		if r, err := DecodeReport(b); err == nil && !bytes.Equal(r.Append(nil), b) {
-			t.Errorf("%x is decoded as %+v", b, r)
+			t.Errorf("DecodeReport(%x) = %+v, which encodes to different bytes", b, r)
 		}
 	})
 }

@@ -11,10 +11,10 @@ func TestSlot_ReadThatTheSlotHasLeftIsRefused(t *testing.T) {
 	}
 	for p, want := range []bool{true, false, true, true, false} {
 		if got := Keeps(before, now, p); got != want {
-			t.Errorf("partition %d: %v", p, got)
+			t.Errorf("after a split, Keeps(partition %d) = %v, want %v", p, got, want)
 		}
 		if p < before.Len() && !Keeps(before, before, p) {
-			t.Errorf("partition %d without a split", p)
+			t.Errorf("without a split, Keeps(partition %d) = false, want true", p)
 		}
 	}
 }

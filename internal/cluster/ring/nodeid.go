@@ -24,7 +24,7 @@ func ParseNodeID(s string) (NodeID, error) {
 	var id NodeID
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(id) {
-		return id, fmt.Errorf("%q is not a node id of %d hexadecimal digits", s, 2*len(id))
+		return id, fmt.Errorf("invalid node ID %q: expected %d hexadecimal digits", s, 2*len(id))
 	}
 	return NodeID(b), nil
 }

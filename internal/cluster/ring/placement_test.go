@@ -103,7 +103,7 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 		for _, id := range set {
 			zone, member := zoneOf[id]
 			if !member || seen[id] {
-				t.Fatalf("partition %d is on %v: distinct members only", p, set)
+				t.Fatalf("partition %d is placed on %v, want distinct members only", p, set)
 			}
 			seen[id] = true
 			inZone[zone]++
@@ -116,7 +116,8 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 		for a := range zoneSize {
 			for b, size := range zoneSize {
 				if inZone[b] < size && inZone[a] > inZone[b]+1 {
-					t.Fatalf("partition %d: zone %q has %d replicas, %q %d of %d nodes", p, a, inZone[a], b, inZone[b], size)
+					t.Fatalf("partition %d is spread unevenly: zone %q has %d replicas, but zone %q has "+
+						"only %d on its %d nodes", p, a, inZone[a], b, inZone[b], size)
 				}
 			}
 		}
@@ -125,13 +126,15 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 	pl := newPlacement(members, partitions, replicas)
 	for _, n := range pl.nodes {
 		if got, most := held[n.id], boundedCeil(n.held.share); got > most {
-			t.Fatalf("node %v holds %d replicas, at most %d are fair (share %.3f)", n.id, got, most, float(n.held.share))
+			t.Fatalf("node %v holds %d replicas, want at most %d (share %.3f)", n.id, got, most, float(n.held.share))
 		}
 		if got := held[n.id]; got < n.held.floor() || got > n.held.ceil() {
-			t.Fatalf("node %v holds %d replicas, its share is %.3f", n.id, got, float(n.held.share))
+			t.Fatalf("node %v holds %d replicas, want its share of %.3f, rounded up or down",
+				n.id, got, float(n.held.share))
 		}
 		if got, most := firsts[n.id], boundedCeil(n.first.share); got > most {
-			t.Fatalf("node %v should lead %d partitions, at most %d are fair (share %.3f)", n.id, got, most, float(n.first.share))
+			t.Fatalf("node %v is the preferred leader of %d partitions, want at most %d (share %.3f)",
+				n.id, got, most, float(n.first.share))
 		}
 	}
 }
@@ -154,7 +157,8 @@ func TestPlacement_KeepsItsRulesWhateverTheMembersWere(t *testing.T) {
 			placed = Place(members, partitions, replicas, placed)
 			checkRules(t, members, partitions, replicas, placed)
 			if again := Place(members, partitions, replicas, placed); !reflect.DeepEqual(again, placed) {
-				t.Fatalf("placed again, %d replicas and %d firsts move", moved(placed, again), firstsMoved(placed, again))
+				t.Fatalf("a second call to Place moved %d replicas and %d preferred leaders, want none",
+					moved(placed, again), firstsMoved(placed, again))
 			}
 			replicas = rapid.IntRange(1, 5).Draw(t, "replicas next")
 		}
@@ -174,7 +178,7 @@ func TestPlacement_AcceptsAnyCurrentPlacement(t *testing.T) {
 		placed := Place(members, partitions, replicas, present)
 		checkRules(t, members, partitions, replicas, placed)
 		if again := Place(members, partitions, replicas, placed); !reflect.DeepEqual(again, placed) {
-			t.Fatal("placed again, something moves")
+			t.Fatal("a second call to Place changed the placement")
 		}
 	})
 }
@@ -187,10 +191,10 @@ func TestPlacement_DoesNotDependOnTheOrderOfMembers(t *testing.T) {
 		shuffled := rapid.Permutation(members).Draw(t, "shuffled")
 		present := Place(before, partitions, replicas, nil)
 		if !reflect.DeepEqual(Place(members, partitions, replicas, present), Place(shuffled, partitions, replicas, present)) {
-			t.Fatal("another order of members places differently")
+			t.Fatal("shuffling the members changed the placement")
 		}
 		if !reflect.DeepEqual(Place(members, partitions, replicas, present), Place(append(shuffled, members[0]), partitions, replicas, present)) {
-			t.Fatal("a member given twice counts twice")
+			t.Fatal("listing a member twice changed the placement")
 		}
 	})
 }
@@ -209,7 +213,8 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 				got := moved(before, after) - grown*partitions
 				all := replicas * partitions
 				if n >= replicas && float64(got) > 1.35/float64(n+1)*float64(all) {
-					t.Errorf("%d zones, %d partitions: the node that joins %d moves %d of %d replicas, %.2f of 1/%d",
+					t.Errorf("%d zones, %d partitions: adding a node to %d nodes moved %d of %d replicas, "+
+						"which is %.2f times its share of 1/%d; want at most 1.35 times",
 						zones, partitions, n, got, all, float64(got*(n+1))/float64(all), n+1)
 				}
 				// Now remove an arbitrary node.
@@ -217,7 +222,9 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 				gone := members[n/2]
 				left := Place(slices.Delete(slices.Clone(members), n/2, n/2+1), partitions, replicas, after)
 				if got, few := moved(after, left), held[gone.ID]+held[gone.ID]/4+n/2; got > few {
-					t.Errorf("%d zones, %d partitions: one of %d leaves with %d replicas, %d move", zones, partitions, n+1, held[gone.ID], got)
+					t.Errorf("%d zones, %d partitions: removing one of %d nodes, which held %d replicas, "+
+						"moved %d, want at most %d",
+						zones, partitions, n+1, held[gone.ID], got, few)
 				}
 			}
 		}
@@ -246,7 +253,8 @@ func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 				members = slices.Delete(members, at, at+1)
 				placed = Place(members, partitions, replicas, before)
 				if got := moved(before, placed); got > had+6 {
-					t.Fatalf("one of %d leaves with %d replicas, %d move", n, had, got)
+					t.Fatalf("removing one of %d nodes, which held %d replicas, moved %d, want at most %d",
+						n, had, got, had+6)
 				}
 				continue
 			}
@@ -254,10 +262,12 @@ func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 			next++
 			placed = Place(members, partitions, replicas, before)
 			if got, all := moved(before, placed), partitions*replicas; got*(n+1)*100 > all*135 {
-				t.Fatalf("one joins %d: %d of %d replicas move", n, got, all)
+				t.Fatalf("adding a node to %d nodes moved %d of %d replicas, want at most 1.35 "+
+					"times its share", n, got, all)
 			}
 			if got := firstsMoved(before, placed); got > partitions/(n+1)+8 {
-				t.Fatalf("one joins %d: %d of %d partitions get another first", n, got, partitions)
+				t.Fatalf("adding a node to %d nodes changed the preferred leader of %d of %d partitions, "+
+					"want at most its share plus 8", n, got, partitions)
 			}
 		}
 	})
@@ -290,7 +300,8 @@ func TestPlacement_IsTheSameInEveryVersion(t *testing.T) {
 		"twenty nodes":         {Place(equals(20, 4), 256, 3, nil), "17a8d5ffff0e6719"},
 	} {
 		if got := digest(c.placed); got != c.want {
-			t.Errorf("%s: digest %s, want %s: nodes of different versions would place differently", name, got, c.want)
+			t.Errorf("%s: placement digest = %s, want %s; nodes running different versions would disagree "+
+				"on the placement", name, got, c.want)
 		}
 	}
 }
@@ -342,10 +353,12 @@ func TestPlace_IsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T
 			mostPlace = max(mostPlace, most(held))
 		}
 		must := partitions * replicas / (n + 1)
-		t.Logf("one joins %2d (1/%d is %d replicas): the circle alone moves %d, at worst %d, and nodes hold %d to %d; Place moves %d, at worst %d, and nodes hold %d to %d",
+		t.Logf("adding a node to %2d nodes (a share of 1/%d is %d replicas): plain consistent hashing "+
+			"moves %d (at worst %d) and nodes hold %d to %d; Place moves %d (at worst %d) and nodes hold %d to %d",
 			n, n+1, must, alone/tries, worstAlone, leastAlone, mostAlone, place/tries, worstPlace, leastPlace, mostPlace)
 		if worstPlace > must+1 || mostPlace-leastPlace > 1 {
-			t.Errorf("one joins %d: Place moves up to %d replicas, %d is the share; nodes hold %d to %d", n, worstPlace, must, leastPlace, mostPlace)
+			t.Errorf("adding a node to %d nodes: Place moved up to %d replicas for a share of %d, and "+
+				"nodes hold %d to %d; want differences of at most 1", n, worstPlace, must, leastPlace, mostPlace)
 		}
 	}
 }
@@ -360,7 +373,7 @@ func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
 		before := Place(members[:c.nodes], partitions, replicas, nil)
 		joined := Place(members, partitions, replicas, before)
 		if got := moved(before, joined); got != c.least {
-			t.Errorf("a node joins %d others: %d replicas move, want its %d", c.nodes, got, c.least)
+			t.Errorf("adding a node to %d nodes moved %d replicas, want %d", c.nodes, got, c.least)
 		}
 		held, _ := counts(joined)
 		if least(held) != c.least || most(held) != c.most {
@@ -369,7 +382,7 @@ func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
 		}
 		left := Place(members[1:], partitions, replicas, joined)
 		if got, want := moved(joined, left), held[members[0].ID]; got != want {
-			t.Errorf("a node leaves %d others: %d replicas move, want its %d", c.nodes, got, want)
+			t.Errorf("removing a node so that %d remain moved %d replicas, want %d", c.nodes, got, want)
 		}
 	}
 }

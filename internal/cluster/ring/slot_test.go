@@ -68,11 +68,11 @@ func TestPartitions_CoverTheSlotsEvenly(t *testing.T) {
 		for p := range n {
 			first, last := table.Range(p)
 			if int(first) != next {
-				t.Fatalf("n=%d p=%d: starts at %d, want %d", n, p, first, next)
+				t.Fatalf("Even(%d): partition %d starts at slot %d, want %d", n, p, first, next)
 			}
 			for s := int(first); s <= int(last); s++ {
 				if got := table.OfSlot(uint16(s)); got != p || got != s*n/Slots {
-					t.Fatalf("n=%d: slot %d is in partition %d, its range says %d", n, s, got, p)
+					t.Fatalf("Even(%d).OfSlot(%d) = %d, want %d", n, s, got, p)
 				}
 			}
 			size := int(last) - int(first) + 1
@@ -81,7 +81,8 @@ func TestPartitions_CoverTheSlotsEvenly(t *testing.T) {
 			next = int(last) + 1
 		}
 		if next != Slots || largest-smallest > 1 {
-			t.Fatalf("n=%d: covered %d slots, sizes %d to %d", n, next, smallest, largest)
+			t.Fatalf("Even(%d) covers %d slots with sizes from %d to %d, want all slots and sizes that "+
+				"differ by at most 1", n, next, smallest, largest)
 		}
 	}
 }

@@ -68,11 +68,11 @@ func EvenFirsts(n int) []uint16 {
 func FromFirsts(n int, firsts []uint16) (*Table, error) {
 	switch {
 	case n < 1 || n > Slots:
-		return nil, fmt.Errorf("%d partitions: 1 to %d are possible", n, Slots)
+		return nil, fmt.Errorf("invalid number of partitions %d: must be between 1 and %d", n, Slots)
 	case len(firsts) == 0:
 		return Even(n), nil
 	case len(firsts) != n:
-		return nil, fmt.Errorf("the first slots of %d partitions, not of %d", len(firsts), n)
+		return nil, fmt.Errorf("slot table lists the first slots of %d partitions, expected %d", len(firsts), n)
 	}
 	return tableOf(firsts)
 }
@@ -87,12 +87,12 @@ func tableOf(firsts []uint16) (*Table, error) {
 		case first == NoSlots:
 			t.ranges[p] = slotRange{1, 0}
 		default:
-			return nil, fmt.Errorf("partition %d begins at slot %d", p, first)
+			return nil, fmt.Errorf("partition %d starts at slot %d, which is out of range", p, first)
 		}
 	}
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(firsts[a], firsts[b]) })
 	if len(order) == 0 || firsts[order[0]] != 0 {
-		return nil, errors.New("no partition has slot 0")
+		return nil, errors.New("no partition contains slot 0")
 	}
 	for i, p := range order {
 		end := Slots
@@ -100,7 +100,7 @@ func tableOf(firsts []uint16) (*Table, error) {
 			end = int(firsts[order[i+1]])
 		}
 		if int(firsts[p]) == end {
-			return nil, fmt.Errorf("two partitions begin at slot %d", end)
+			return nil, fmt.Errorf("two partitions start at slot %d", end)
 		}
 		t.ranges[p] = slotRange{firsts[p], uint16(end - 1)}
 		for slot := int(firsts[p]); slot < end; slot++ {
@@ -177,7 +177,8 @@ func (t *Table) Split(at uint16, into int) (*Table, error) {
 		firsts = append(firsts, NoSlots)
 	}
 	if firsts[into] != NoSlots {
-		return nil, fmt.Errorf("partition %d begins at slot %d, not %d", into, firsts[into], at)
+		return nil, fmt.Errorf("partition %d already starts at slot %d and cannot be split off at slot %d",
+			into, firsts[into], at)
 	}
 	firsts[into] = at
 	return tableOf(firsts)

@@ -24,7 +24,7 @@ func TestTable_FollowsFromTheFirstSlots(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := table.Firsts(); !slices.Equal(got, firsts) {
-			t.Fatalf("first slots %v, want %v", got, firsts)
+			t.Fatalf("Firsts() = %v, want %v", got, firsts)
 		}
 		for slot := range uint16(Slots) {
 			want := -1
@@ -35,7 +35,7 @@ func TestTable_FollowsFromTheFirstSlots(t *testing.T) {
 			}
 			got := table.OfSlot(slot)
 			if first, last := table.Range(got); got != want || slot < first || slot > last {
-				t.Fatalf("slot %d is in partition %d with slots %d to %d, want %d", slot, got, first, last, want)
+				t.Fatalf("OfSlot(%d) = %d (slots %d to %d), want %d", slot, got, first, last, want)
 			}
 		}
 	})
@@ -44,16 +44,16 @@ func TestTable_FollowsFromTheFirstSlots(t *testing.T) {
 func TestTable_WithoutAPlaceForEverySlotIsRefused(t *testing.T) {
 	for _, firsts := range [][]uint16{{1}, {0, 0}, {0, 5, 5}, {0, Slots}, {NoSlots}} {
 		if _, err := FromFirsts(len(firsts), firsts); err == nil {
-			t.Errorf("%v was accepted", firsts)
+			t.Errorf("FromFirsts(%v) succeeded, want an error", firsts)
 		}
 	}
 	for _, n := range []int{-1, 0, Slots + 1, 3} {
 		if _, err := FromFirsts(n, []uint16{0, 1}); err == nil {
-			t.Errorf("%d partitions with two first slots were accepted", n)
+			t.Errorf("FromFirsts(%d, two first slots) succeeded, want an error", n)
 		}
 	}
 	if table, err := FromFirsts(12, nil); err != nil || table.Len() != 12 || table.Firsts() != nil {
-		t.Errorf("without first slots: %v", err)
+		t.Errorf("FromFirsts(12, nil) did not return an even table of 12 partitions (error: %v)", err)
 	}
 }
 

@@ -36,7 +36,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	if simulated {
 		sink = applies(g, t, index, term, entry, sink)
 	}
-	invariants.Check(index == g.applied+1, "group %d applies its entries one by one: %d after %d",
+	invariants.Check(index == g.applied+1, "group %d must apply entries in order, but received index %d after %d",
 		g.id, index, g.applied)
 	if timeline := command.TimelineOf(entry); timeline != 0 {
 		g.Advance(index, term, nil)

@@ -25,7 +25,7 @@ func TestApply_RetryGetsTheStoredResultAndChangesNothing(t *testing.T) {
 		want int64
 	}{{1, 1}, {1, 1}, {2, 2}, {1, 1}, {2, 2}, {3, 3}} {
 		if r, err := c.incr("likes", step.seq); err != nil || r.Status != wire.OK || r.Int != step.want {
-			t.Fatalf("write %d: %+v, %v; want %d", step.seq, r, err, step.want)
+			t.Fatalf("incr(seq %d) = %+v, %v; want %d", step.seq, r, err, step.want)
 		}
 	}
 }
@@ -37,10 +37,11 @@ func TestApply_RefusedWriteUsesItsIndexButNeitherTheClockNorItsSession(t *testin
 	}
 	before := c.State()
 	if _, err := c.incr("likes", 1); err != ErrMoved {
-		t.Fatalf("a write of a moved key: %v", err)
+		t.Fatalf("incr of a moved key returned error %v, want ErrMoved", err)
 	}
 	before.Index++
 	if after := c.State(); after != before || c.Sessions() != 0 || c.table.Len() != 0 {
-		t.Errorf("the state is %+v with %d sessions and %d keys, want %+v and none", after, c.Sessions(), c.table.Len(), before)
+		t.Errorf("after a rejected write, State() = %+v with %d sessions and %d keys, want %+v with no "+
+			"sessions or keys", after, c.Sessions(), c.table.Len(), before)
 	}
 }

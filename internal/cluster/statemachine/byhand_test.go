@@ -131,7 +131,7 @@ func (b *byHand) lead() (term uint64) {
 			return s.Term
 		}
 	}
-	b.t.Fatal("it does not become the leader")
+	b.t.Fatal("the replica did not become leader within 100 ticks")
 	return 0
 }
 

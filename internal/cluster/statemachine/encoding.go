@@ -62,7 +62,8 @@ func decodeState(b []byte) (s groupState, err error) {
 		return groupState{conf: &raftgroup.Configuration{}, sessions: NewSessions()}, nil
 	}
 	if b[0] != stateFormat {
-		return s, fmt.Errorf("%w: another version of VegaDB has written it in format %#x, and this one reads only %#x",
+		return s, fmt.Errorf("%w: it was written by another version of VegaDB in format %#x, but this "+
+			"version reads only format %#x",
 			errState, b[0], stateFormat)
 	}
 	d := decoderOf(b[1:])
@@ -78,7 +79,7 @@ func decodeState(b []byte) (s groupState, err error) {
 		s.participant, s.logTime = d.participant()
 	}
 	if err != nil || d.Failed || len(d.Unread) != 0 {
-		return groupState{}, fmt.Errorf("%w: cut off or with bytes behind it", errState)
+		return groupState{}, fmt.Errorf("%w: the data is truncated or has trailing bytes", errState)
 	}
 	return s, nil
 }

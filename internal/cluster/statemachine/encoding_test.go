@@ -21,7 +21,7 @@ func within(t *testing.T, ceiling int, fn func()) {
 	fn()
 	runtime.ReadMemStats(&after)
 	if got := after.TotalAlloc - before.TotalAlloc; got > uint64(ceiling) {
-		t.Fatalf("allocated %d bytes, the ceiling is %d", got, ceiling)
+		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
 	}
 }
 
@@ -71,17 +71,17 @@ func FuzzState(f *testing.F) {
 		within(t, noise+256*len(b), func() { s, err = decodeState(b) })
 		if err != nil {
 			if !errors.Is(err, errState) {
-				t.Fatalf("an error of another kind: %v", err)
+				t.Fatalf("decodeState returned error %v, want errState", err)
 			}
 			return
 		}
 		once := s.append(nil)
 		s, err = decodeState(once)
 		if err != nil {
-			t.Fatalf("what was encoded is refused: %v", err)
+			t.Fatalf("decoding a re-encoded state failed: %v", err)
 		}
 		if twice := s.append(nil); !bytes.Equal(once, twice) {
-			t.Fatalf("encoded %x, decoded and encoded %x", once, twice)
+			t.Fatalf("encoding changed after a round trip from %x to %x", once, twice)
 		}
 	})
 }
@@ -90,7 +90,7 @@ func TestDecode_StateOfAnotherVersionIsRefusedByName(t *testing.T) {
 	b := someState()
 	for _, b[0] = range []byte{1, stateFormat + 1} {
 		if _, err := decodeState(b); !errors.Is(err, errState) || !strings.Contains(err.Error(), "another version") {
-			t.Errorf("format %#x: %v", b[0], err)
+			t.Errorf("decodeState(format %#x) returned error %v, want errState mentioning another version", b[0], err)
 		}
 	}
 }

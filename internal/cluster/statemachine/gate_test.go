@@ -105,7 +105,8 @@ func (g *gated) expect(want ...string) {
 	g.ack()
 	g.ack() // commits the proposals that the first commit released
 	if !slices.Equal(g.log, want) || g.refused != 0 {
-		g.t.Errorf("%d entries are refused, and the log is\n%q, want\n%q", g.refused, g.log, want)
+		g.t.Errorf("%d entries were rejected (want 0), and the applied entries are\n%q, want\n%q",
+			g.refused, g.log, want)
 	}
 	g.log = nil
 }
@@ -116,12 +117,12 @@ func TestGate_WriteThatMeetsALockFollowsTheFinishDirectly(t *testing.T) {
 	g.propose("prepare 1.1 set:a:1", "set:a:2", "set:b:2", "finish 1.1 commit", "prepare 1.2 set:a:3", "set:a:4")
 	g.expect("prepare 1.1 set:a:1", "set:b:2", "finish 1.1 commit", "set:a:2", "prepare 1.2 set:a:3")
 	if g.status().Queued {
-		t.Error("AwaitProposed would wait for the batch")
+		t.Error("Status().Queued = true for a delayed write, so AwaitProposed would wait for the transaction")
 	}
 	g.propose("finish 1.2 abort")
 	g.expect("finish 1.2 abort", "set:a:4")
 	if bytes := g.h.PendingBytes(); bytes != 0 {
-		t.Errorf("%d bytes are still counted", bytes)
+		t.Errorf("PendingBytes() = %d, want 0", bytes)
 	}
 }
 
@@ -181,12 +182,14 @@ func TestGate_WaitingWriteIsRefusedInTheEnd(t *testing.T) {
 		g.beat()
 	}
 	if !errors.Is(first.err, ErrLocked) || second.err != nil {
-		t.Errorf("after the time limit: %v and %v", first.err, second.err)
+		t.Errorf("after MaxLockWaitMs, the writes returned %v and %v; want ErrLocked for the first and "+
+			"nil for the second", first.err, second.err)
 	}
 	g.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1))
 	g.pass(100)
 	if !errors.Is(second.err, raftgroup.ErrNotLeader) || g.h.PendingBytes() != 0 {
-		t.Errorf("after the leadership: %v, with %d bytes", second.err, g.h.PendingBytes())
+		t.Errorf("after losing leadership, the delayed write returned %v with %d bytes pending; want "+
+			"ErrNotLeader and 0", second.err, g.h.PendingBytes())
 	}
 }
 
@@ -198,7 +201,7 @@ func TestGate_LeaderAloneAcknowledgesNoWriteWhileABatchMayBePending(t *testing.T
 	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:1"), Waiter: &early, Early: AnswerEarly})
 	g.work()
 	if early.done {
-		t.Error("the write is acknowledged")
+		t.Error("a write was acknowledged early while a transaction may be prepared")
 	}
 }
 
@@ -219,7 +222,7 @@ func TestGate_StreamKeepsItsOrderWhenItsFirstWriteIsRefused(t *testing.T) {
 	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:2"), Waiter: &streamed{stream: g}})
 	g.pass(50)
 	if !errors.Is(first.err, ErrLocked) {
-		t.Fatalf("after the time limit: %v", first.err)
+		t.Fatalf("after MaxLockWaitMs, the first write returned %v, want ErrLocked", first.err)
 	}
 	g.expect("set:b:1", "set:b:2")
 }

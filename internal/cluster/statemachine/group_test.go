@@ -33,14 +33,15 @@ func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
 		e := entry()
 		rec := prepare(g, step.now, e)
 		if got := command.Timestamp(e); got != step.want {
-			t.Errorf("at %d: stamp %d, want %d", step.now, got, step.want)
+			t.Errorf("with the clock at %d, timestamp = %d, want %d", step.now, got, step.want)
 		}
 		g.Accept(e)
 		if err := g.Apply(tab, rec.Index, rec.Term, e, nil); err != nil {
 			t.Fatal(err)
 		}
 		if s := g.State(); s.Timestamp != step.want || s.Index != rec.Index || s.Term != 3 {
-			t.Errorf("at %d: state %+v", step.now, s)
+			t.Errorf("with the clock at %d, State() = %+v, want term 3, index %d and timestamp %d",
+				step.now, s, rec.Index, step.want)
 		}
 	}
 }
@@ -51,7 +52,8 @@ func TestGroup_RefusedRecordLeavesNoTrace(t *testing.T) {
 	e := entry()
 	again := prepare(g, 10, e)
 	if first.Index != 1 || again.Index != 1 || command.Timestamp(e) != 10 || g.Last() != 0 {
-		t.Errorf("indexes %d and %d, stamp %d, last %d", first.Index, again.Index, command.Timestamp(e), g.Last())
+		t.Errorf("two calls to Prepare without Accept gave indexes %d and %d, timestamp %d and Last() = "+
+			"%d; want 1, 1, 10 and 0", first.Index, again.Index, command.Timestamp(e), g.Last())
 	}
 }
 
@@ -97,10 +99,11 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		e := set("new", now+10*60_000)
 		apply(now+1, e)
 		if !command.StepsBack(e) || g.State().Timestamp != now+1 {
-			t.Errorf("swept %v: log time is %d ms ahead", swept, g.State().Timestamp-now)
+			t.Errorf("swept=%v: log time is %d ms ahead after the correction, want a step back to 1 ms",
+				swept, g.State().Timestamp-now)
 		}
 		if r := apply(now+2, incr()); r.Status != wire.SessionExpired {
-			t.Errorf("swept %v: a retry of a write that was forgotten is answered with %v", swept, r.Status)
+			t.Errorf("swept=%v: retry in a purged session returned %v, want SessionExpired", swept, r.Status)
 		}
 		var keys []string
 		tab.Scan(0, 1000, func(e *store.Entry) { keys = append(keys, string(e.Key)) })
@@ -108,7 +111,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		states = append(states, fmt.Sprint(keys, tab.Len()))
 	}
 	if want := "[counter day new] 3"; states[0] != want || states[1] != want {
-		t.Errorf("entries after the step back: %q, want %q for both", states, want)
+		t.Errorf("keys after the step back = %q, want %q on both replicas", states, want)
 	}
 }
 
@@ -145,7 +148,7 @@ func TestGroup_WithRareWritesForgetsSessionsToo(t *testing.T) {
 	for i := range int64(3 * clockJumpSessions) {
 		at := 1_000_000_000 + i*2*clockJumpMs
 		if incrementAt(t, g, tab, at, at); g.Sessions() > clockJumpSessions+5 {
-			t.Fatalf("%d sessions", g.Sessions())
+			t.Fatalf("Sessions() = %d, want at most %d", g.Sessions(), clockJumpSessions+5)
 		}
 	}
 }

@@ -40,24 +40,24 @@ func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
 		return status
 	}
 	if got := apply("a", 7, 1, 2); got != wire.VersionMismatch {
-		t.Errorf("a check does not hold: %v", got)
+		t.Errorf("entry with a failing check returned %v, want VersionMismatch", got)
 	}
 	if _, isNew := g.OutcomeAt(write(1), 0); !isNew {
-		t.Error("a write that was refused by a check is remembered as executed")
+		t.Error("a write whose check failed was recorded as executed")
 	}
 	if got := apply("a", 0, 1, 2); got != wire.OK {
-		t.Errorf("new writes: %v", got)
+		t.Errorf("entry with only new writes returned %v, want OK", got)
 	}
 	if got := apply("b", 0, 3, 2); got != wire.VersionMismatch || table.Len() != 1 {
-		t.Errorf("with a repeated write: %v, %d keys", got, table.Len())
+		t.Errorf("entry with a retry returned %v and left %d keys, want VersionMismatch and 1", got, table.Len())
 	}
 	for seq, want := range map[uint64]string{1: "+1", 2: "+2"} {
 		if r, isNew := g.OutcomeAt(write(seq), 0); isNew || string(r.Bytes) != want {
-			t.Errorf("the result of write %d: %q, new %v", seq, r.Bytes, isNew)
+			t.Errorf("OutcomeAt(write %d) = %q, %v; want %q, false", seq, r.Bytes, isNew, want)
 		}
 	}
 	if _, isNew := g.OutcomeAt(write(3), 0); !isNew {
-		t.Error("write 3 was never executed")
+		t.Error("write 3 was recorded as executed, but its entry was not executed")
 	}
 }
 
@@ -75,20 +75,20 @@ func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 		writes   []write
 		executed bool
 	}{
-		{"in an unknown session", []write{{2, 1, 0, ""}}, false},
-		{"the first", []write{{1, 0, 0, ""}}, true},
+		{"predecessor in an unknown session", []write{{2, 1, 0, ""}}, false},
+		{"first write", []write{{1, 0, 0, ""}}, true},
 		{"behind a gap", []write{{3, 2, 0, ""}}, false},
-		{"a script behind a gap", []write{{3, 2, 0, "+OK"}}, false},
-		{"the refused one again", []write{{2, 1, 0, ""}}, true},
-		{"the same once more", []write{{2, 1, 0, ""}}, false},
+		{"script after a gap", []write{{3, 2, 0, "+OK"}}, false},
+		{"retry of the rejected write", []write{{2, 1, 0, ""}}, true},
+		{"retry of an executed write", []write{{2, 1, 0, ""}}, false},
 		{"scripts in the wrong order", []write{{4, 3, 0, "+OK"}, {3, 2, 0, "+OK"}}, false},
 		{"scripts in one entry", []write{{3, 2, 0, "+OK"}, {4, 3, 0, "+OK"}}, true},
-		{"a command behind a script", []write{{5, 4, 3, ""}}, true},
-		{"behind NOSCRIPT in one entry", []write{{6, 5, 3, noScript}, {7, 6, 3, "+OK"}}, false},
+		{"command after a script", []write{{5, 4, 3, ""}}, true},
+		{"after NOSCRIPT in the same entry", []write{{6, 5, 3, noScript}, {7, 6, 3, "+OK"}}, false},
 		{"NOSCRIPT", []write{{6, 5, 3, noScript}}, true},
 		{"behind NOSCRIPT", []write{{7, 6, 3, "+OK"}}, false},
-		{"another write gives up 7", []write{{9, 0, 7, ""}}, true},
-		{"behind one that was given up", []write{{8, 7, 3, ""}}, false},
+		{"write that abandons write 7", []write{{9, 0, 7, ""}}, true},
+		{"after an abandoned write", []write{{8, 7, 3, ""}}, false},
 	} {
 		entry := command.Begin(nil)
 		key := []byte(step.what)
@@ -110,7 +110,7 @@ func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 			t.Fatal(err)
 		}
 		if executed := table.Len() > before; executed != step.executed {
-			t.Errorf("%s: executed %v, want %v", step.what, executed, step.executed)
+			t.Errorf("%s: executed = %v, want %v", step.what, executed, step.executed)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestPacker_LeadersTimestampsAreNotBehindThoseOfOthers(t *testing.T) {
 		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: e})
 		g.work()
 		if got := command.Timestamp(e); got != ahead {
-			t.Errorf("%s: the timestamp is %d, want %d", name, got, int64(ahead))
+			t.Errorf("%s: timestamp = %d, want %d", name, got, int64(ahead))
 		}
 	}
 }
@@ -58,10 +58,10 @@ func TestClassify_GivesTraitsOnlyToSplitsAndMessages(t *testing.T) {
 		"fence 2":             {Urgent: true, Essential: true, Durable: true},
 	} {
 		if got := Classify(g.entry(line)); got != want {
-			t.Errorf("%s: %+v, want %+v", line, got, want)
+			t.Errorf("Classify(%s) = %+v, want %+v", line, got, want)
 		}
 	}
 	if got := Classify(command.AppendSplit(command.Begin(nil), command.Split{At: 1, Into: 1})); got != (raftgroup.Traits{Exclusive: true, Durable: true}) {
-		t.Errorf("a split: %+v", got)
+		t.Errorf("Classify(split) = %+v, want Exclusive and Durable", got)
 	}
 }

@@ -78,7 +78,7 @@ func (g *Group) applyTransaction(
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("entry %d, transaction across partitions: %w", index, err)
+		return fmt.Errorf("applying the cross-partition transaction message in entry %d: %w", index, err)
 	}
 	if sink != nil {
 		if s.pending != nil {

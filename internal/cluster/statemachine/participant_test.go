@@ -21,7 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-var update = flag.Bool("update", false, "write the output in testdata/participant anew")
+var update = flag.Bool("update", false, "rewrite the expected output in testdata/participant")
 
 // Each file in testdata/participant applies a sequence of entries to partition 0. The README.md in
 // that directory explains the commands. Run with -update to regenerate the expected output.
@@ -228,12 +228,12 @@ func (p *participantTrace) apply(entry []byte) string {
 	}
 	p.stepBack = p.stepBack && (err != nil || isMessage)
 	if got := follower.group.Apply(follower.table, index, 1, entry, nil); got != err {
-		p.t.Errorf("index %d: the follower has %v, the leader %v", index, got, err)
+		p.t.Errorf("index %d: Apply returned %v on the follower, but %v on the leader", index, got, err)
 	}
 	p.restart(follower)
 	if got, want := p.show(*follower), p.show(leader); got != want ||
 		!bytes.Equal(follower.group.AppendState(nil), leader.group.AppendState(nil)) {
-		p.t.Errorf("index %d: the follower's state differs. It has %s, the leader %s", index, got, want)
+		p.t.Errorf("index %d: the replicas have diverged: follower %s, leader %s", index, got, want)
 	}
 	return fmt.Sprintf("%2d  %s", index, text)
 }

@@ -94,7 +94,7 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 	a := r.groups[0]
 	b := r.groups[1]
 	if a.sessions.stored != b.sessions.stored || !bytes.Equal(a.AppendState(nil), b.AppendState(nil)) {
-		r.t.Fatalf("the replicas differ after entry %d", a.Last())
+		r.t.Fatalf("the replicas have diverged after entry %d", a.Last())
 	}
 }
 
@@ -108,7 +108,8 @@ func (r *replyGroup) pop(client byte, seq, acked uint64, size int) wire.Status {
 	id := writeOf(client, seq, acked)
 	status, _ := r.do(&id, "LPOP "+key)
 	if _, left := r.do(nil, "RPUSHX "+key+" next"); (left == ":0\r\n") != (status == wire.OK) {
-		r.t.Fatalf("the status is %v, and RPUSHX answers %q", status, left)
+		r.t.Fatalf("LPOP returned %v, but RPUSHX then returned %q; want an empty list if and only "+
+			"if LPOP succeeded", status, left)
 	}
 	return status
 }
@@ -122,7 +123,7 @@ func (r *replyGroup) stored(client byte, seq uint64) bool {
 func (r *replyGroup) want(what string, got, want wire.Status) {
 	r.t.Helper()
 	if got != want {
-		r.t.Fatalf("%s: %v, want %v", what, got, want)
+		r.t.Fatalf("%s: status = %v, want %v", what, got, want)
 	}
 }
 
@@ -152,11 +153,12 @@ func TestSessions_StoreALargeReplyOrRefuseItsWrite(t *testing.T) {
 			r.pop(1, 1, 0, mebibyte)
 			id := writeOf(1, 2, 0)
 			status, _ := r.do(&id, c[1])
-			r.want("without room", status, wire.Busy)
+			r.want("budget exhausted", status, wire.Busy)
 			id.Acked = 1
 			status, first := r.do(&id, c[1])
 			if _, again := r.do(&id, c[1]); status != wire.OK || !strings.Contains(first, job) || again != first {
-				t.Errorf("%v with %d bytes, and the retry has %d", status, len(first), len(again))
+				t.Errorf("with free budget, the write returned %v and %d bytes, and its retry %d bytes; "+
+					"want OK and the same value twice", status, len(first), len(again))
 			}
 		})
 	}
@@ -164,39 +166,39 @@ func TestSessions_StoreALargeReplyOrRefuseItsWrite(t *testing.T) {
 
 func TestSessions_AFullSessionStallsNoOtherSession(t *testing.T) {
 	r := newReplyGroup(t)
-	r.want("the first", r.pop(1, 2, 0, 5*mebibyte), wire.OK)
-	r.want("a large one of the same session", r.pop(1, 3, 0, 5000), wire.Busy)
-	r.want("a small one", r.pop(1, 4, 0, 4000), wire.OK)
-	r.want("its oldest write", r.pop(1, 1, 0, 5000), wire.OK)
-	r.want("another session", r.pop(2, 1, 0, mebibyte), wire.OK)
+	r.want("first reply", r.pop(1, 2, 0, 5*mebibyte), wire.OK)
+	r.want("large reply in the full session", r.pop(1, 3, 0, 5000), wire.Busy)
+	r.want("small reply in the full session", r.pop(1, 4, 0, 4000), wire.OK)
+	r.want("oldest write of the full session", r.pop(1, 1, 0, 5000), wire.OK)
+	r.want("large reply in another session", r.pop(2, 1, 0, mebibyte), wire.OK)
 	if r.groups[0].CanStoreReply(writeOf(1, 5, 0), 5000, r.buffer) || !r.groups[0].CanStoreReply(writeOf(1, 5, 4), 5000, r.buffer) {
-		t.Error("HasRoom must count the replies that the write does not acknowledge")
+		t.Error("CanStoreReply must count exactly the replies that the write does not acknowledge")
 	}
 	r.now += 10 * ProtectedMs
 	r.do(nil, "SET a 1")
 	if !r.stored(1, 2) {
-		t.Error("a reply was dropped although nobody needed its room")
+		t.Error("a reply was evicted although no other write needed the space")
 	}
 }
 
 func TestSessions_DeadClientsLoseTheirRoomButNotDuringAnElection(t *testing.T) {
 	r := newReplyGroup(t)
 	for client := range byte(3) {
-		r.want("a dead client", r.pop(client, 1, 0, 2*mebibyte), wire.OK)
+		r.want("client that never acknowledges", r.pop(client, 1, 0, 2*mebibyte), wire.OK)
 	}
-	r.want("all room is used", r.pop(9, 1, 0, 5000), wire.Busy)
-	r.want("a small one", r.pop(9, 2, 0, 4000), wire.OK)
+	r.want("budget exhausted", r.pop(9, 1, 0, 5000), wire.Busy)
+	r.want("small reply", r.pop(9, 2, 0, 4000), wire.OK)
 	r.now += 10 * ProtectedMs
 	r.term = 2
-	r.want("after an election", r.pop(9, 3, 2, 5000), wire.Busy)
+	r.want("right after an election", r.pop(9, 3, 2, 5000), wire.Busy)
 	if !r.stored(0, 1) {
-		t.Error("a reply was dropped before its client could ask the new leader")
+		t.Error("a reply was evicted before its client could retry with the new leader")
 	}
 	r.now += ProtectedMs
 	r.want("later", r.pop(9, 3, 2, 5000), wire.OK)
 	id := writeOf(0, 1, 0)
 	status, _ := r.do(&id, "LPOP qa")
-	r.want("the retry of a write whose reply was dropped", status, wire.UnknownOutcome)
+	r.want("retry of a write whose reply was evicted", status, wire.UnknownOutcome)
 }
 
 func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
@@ -215,11 +217,11 @@ func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
 			s.end()
 		}
 		if want := min(int64(client+1)*smallBudget/2, smallBudget); s.stored[smallReply] != want {
-			t.Errorf("%d sessions hold %d bytes, want %d", client+1, s.stored[smallReply], want)
+			t.Errorf("%d sessions store %d bytes of small replies, want %d", client+1, s.stored[smallReply], want)
 		}
 	}
 	if !s.canStore(&session{}, writeOf(9, 1, 0), 10) || !s.canStore(&session{}, writeOf(9, 1, 0), mebibyte) {
-		t.Error("small replies have used the room of others")
+		t.Error("small replies have exhausted the budget for tiny or large replies")
 	}
 }
 
@@ -230,11 +232,11 @@ func TestSessions_RefuseABatchWhoseRepliesExceedTheLimit(t *testing.T) {
 	status, _ := r.do(&id, append(slices.Repeat([]string{"GETEX k PERSIST"}, 6), "GETDEL k")...)
 	r.want("7 MiB", status, wire.TooLarge)
 	status, _ = r.do(&id, "GETEX k PERSIST", "GETDEL k")
-	r.want("a late attempt that would fit", status, wire.TooLarge)
+	r.want("delayed attempt that would fit", status, wire.TooLarge)
 	id.Seq++
 	status, values := r.do(&id, "GETEX k PERSIST", "GETDEL k")
 	if status != wire.OK || len(values) != 2*mebibyte {
-		t.Errorf("2 MiB: %v, %d bytes", status, len(values))
+		t.Errorf("write that returns 2 MiB returned %v and %d bytes, want OK and 2 MiB", status, len(values))
 	}
 }
 
@@ -244,7 +246,8 @@ func TestSessions_BothHalvesOfASplitKeepLargeReplies(t *testing.T) {
 	r.apply(command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slots / 2, Into: 1}), func(int, *command.Result) {})
 	for _, g := range []*Group{r.groups[0], r.groups[0].Fork()} {
 		if result, _ := g.OutcomeAt(writeOf(1, 1, 0), 0); len(result.Bytes) < 50_000 {
-			t.Errorf("group %d has %d bytes", g.ID(), len(result.Bytes))
+			t.Errorf("after the split, group %d stores a reply of %d bytes, want at least 50000",
+				g.ID(), len(result.Bytes))
 		}
 	}
 }
@@ -259,34 +262,35 @@ func TestGroup_AnIdleOneFreesTheLargeRepliesOfExpiredSessions(t *testing.T) {
 		}
 	}
 	if g := r.groups[0]; g.sessions.stored[largeReply] != 0 || g.NeedsPurge(r.now+purgeEveryMs) {
-		t.Errorf("%d bytes are left", g.sessions.stored[largeReply])
+		t.Errorf("after the session expired, %d bytes of large replies remain; want 0 and no further purge",
+			g.sessions.stored[largeReply])
 	}
 }
 
 func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	r := newReplyGroup(t)
 	r.buffer = command.ReplyBudget{Large: 8000}
-	r.want("the last reply may exceed the room", r.pop(1, 1, 0, mebibyte), wire.OK)
-	r.want("the next one", r.pop(2, 1, 0, 5000), wire.Busy)
+	r.want("reply that overshoots the node's budget", r.pop(1, 1, 0, mebibyte), wire.OK)
+	r.want("next large reply", r.pop(2, 1, 0, 5000), wire.Busy)
 	r.now += ProtectedMs
-	r.want("a small one", r.pop(2, 2, 0, 4000), wire.OK)
+	r.want("small reply", r.pop(2, 2, 0, 4000), wire.OK)
 	if !r.stored(1, 1) {
-		t.Error("a reply was dropped although the node has room")
+		t.Error("a reply was evicted although the node still grants a budget")
 	}
 	r.buffer.Large = command.NoReplyBudget
 	r.term = 2
-	r.want("without room", r.pop(2, 1, 0, 5000), wire.Busy)
+	r.want("large reply without a budget", r.pop(2, 1, 0, 5000), wire.Busy)
 	if !r.stored(1, 1) || !r.groups[0].CanStoreReply(writeOf(1, 2, 1), mebibyte, r.buffer) {
-		t.Error("a reply must stay after an election, and its session may replace it")
+		t.Error("right after an election, a reply must still be stored, and its session must be able to replace it")
 	}
 	r.now += ProtectedMs
 	r.do(nil, "SET a 1")
 	if kept := r.groups[1].Kept(); kept[KeptLarge] != 0 || !r.stored(2, 2) {
-		t.Errorf("only the large reply must be dropped: %v", kept)
+		t.Errorf("Kept() = %v, want the large reply evicted and the small one retained", kept)
 	}
 	r.buffer.Small = command.NoReplyBudget
-	r.want("a small one without room", r.pop(3, 1, 0, 4000), wire.Busy)
-	r.want("a tiny one", r.pop(3, 1, 0, 10), wire.OK)
+	r.want("small reply without a budget", r.pop(3, 1, 0, 4000), wire.Busy)
+	r.want("tiny reply without a budget", r.pop(3, 1, 0, 10), wire.OK)
 }
 
 func TestSessions_IdleOnesAreDroppedIfTheNodeHasNoRoom(t *testing.T) {
@@ -302,10 +306,11 @@ func TestSessions_IdleOnesAreDroppedIfTheNodeHasNoRoom(t *testing.T) {
 		r.do(nil, "SET a 1")
 	}
 	if after := r.groups[0].Kept()[KeptSessions]; after >= before || !r.stored(0, 2) {
-		t.Errorf("%d bytes, and then %d; the active session is kept: %v", before, after, r.stored(0, 2))
+		t.Errorf("session memory went from %d to %d bytes, active session retained = %v; want a decrease and true",
+			before, after, r.stored(0, 2))
 	}
 	status, _ := r.do(new(writeOf(1, 1, 0)), "INCR n")
-	r.want("the retry of a dropped session", status, wire.SessionExpired)
+	r.want("retry in an evicted session", status, wire.SessionExpired)
 }
 
 func TestWatches_DoNotGrowIfTheNodeHasNoRoom(t *testing.T) {
@@ -322,6 +327,7 @@ func TestWatches_DoNotGrowIfTheNodeHasNoRoom(t *testing.T) {
 	r.buffer.NoMoreChanges = true
 	after, last := write()
 	if c, _ := r.groups[1].Changes("k", false, last, mebibyte); before < 10_000 || after > before || len(c.Bodies) != 1 {
-		t.Errorf("%d bytes, and then %d, with %d new changes", before, after, len(c.Bodies))
+		t.Errorf("watch memory went from %d to %d bytes with %d changes for the last write; want no growth "+
+			"from at least 10000 bytes, and 1 change", before, after, len(c.Bodies))
 	}
 }

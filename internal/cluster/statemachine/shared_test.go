@@ -52,7 +52,7 @@ func (g *gated) commit() (members []int) {
 		}
 	}
 	if bytes := g.h.PendingBytes(); bytes != 0 {
-		g.t.Errorf("%d bytes are still counted", bytes)
+		g.t.Errorf("PendingBytes() = %d, want 0", bytes)
 	}
 	return members
 }
@@ -74,7 +74,7 @@ func TestSharedEntry_RepeatsAKeyOnlyWithinAPipeline(t *testing.T) {
 		g := newSharing(t)
 		g.queue(c.writes...)
 		if got := g.commit(); !slices.Equal(got, c.want) {
-			t.Errorf("%q: the entries have %v members, want %v", c.writes, got, c.want)
+			t.Errorf("%q: members per entry = %v, want %v", c.writes, got, c.want)
 		}
 	}
 }
@@ -84,20 +84,20 @@ func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 		change func(g *gated, third *streamed)
 		want   []int
 	}{
-		"nothing":       {func(*gated, *streamed) {}, []int{5}},
-		"alone":         {func(_ *gated, w *streamed) { w.alone = true }, []int{2, 1, 2}},
-		"a watched key": {func(_ *gated, w *streamed) { w.watched = true }, []int{2, 1, 2}},
-		"a later time":  {func(_ *gated, w *streamed) { command.SetTimestamp(w.entry, traceStart+1) }, []int{2, 3}},
-		"a step back":   {func(_ *gated, w *streamed) { command.StepBack(w.entry, traceStart) }, []int{2, 1, 2}},
-		"its size":      {func(g *gated, _ *streamed) { g.packer.c.SharedBytes = 100 }, []int{2, 2, 1}},
-		"many members": {func(g *gated, _ *streamed) {
+		"nothing":         {func(*gated, *streamed) {}, []int{5}},
+		"alone":           {func(_ *gated, w *streamed) { w.alone = true }, []int{2, 1, 2}},
+		"watched key":     {func(_ *gated, w *streamed) { w.watched = true }, []int{2, 1, 2}},
+		"later timestamp": {func(_ *gated, w *streamed) { command.SetTimestamp(w.entry, traceStart+1) }, []int{2, 3}},
+		"clock step back": {func(_ *gated, w *streamed) { command.StepBack(w.entry, traceStart) }, []int{2, 1, 2}},
+		"size limit":      {func(g *gated, _ *streamed) { g.packer.c.SharedBytes = 100 }, []int{2, 2, 1}},
+		"member limit": {func(g *gated, _ *streamed) {
 			g.queue(slices.Repeat([]string{"incr:a @x"}, maxMembers)...)
 		}, []int{maxMembers, 5}},
 	} {
 		g := newSharing(t)
 		c.change(g, g.queue(slices.Repeat([]string{"incr:a @x"}, 5)...)[2])
 		if got := g.commit(); !slices.Equal(got, c.want) {
-			t.Errorf("%s: the entries have %v members, want %v", name, got, c.want)
+			t.Errorf("%s: members per entry = %v, want %v", name, got, c.want)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func TestSharedEntry_HasFewMembersThatMayBeSlow(t *testing.T) {
 		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: entry, Waiter: &streamed{}})
 	}
 	if got := g.commit(); !slices.Equal(got, []int{maxSlowMembers, 2}) {
-		t.Errorf("the entries have %v members", got)
+		t.Errorf("members per entry = %v, want [%d 2]", got, maxSlowMembers)
 	}
 }
 
@@ -134,11 +134,11 @@ func TestSharedEntry_EachMemberHasItsOwnOutcome(t *testing.T) {
 	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slot([]byte(moved)), Into: 1})})
 	waiters := g.queue("incr:b @x", "incr:"+moved+" @x", "incr:text @x", "incr:old session=1", "incr:c session=3>2", "incr:b @x")
 	if got := g.commit(); !slices.Equal(got, []int{1, len(waiters)}) {
-		t.Fatalf("the entries have %v members", got)
+		t.Fatalf("members per entry = %v, want [1 %d]", got, len(waiters))
 	}
 	for i, want := range []string{"1", ErrMoved.Error(), wire.NotInteger.String(), "1", wire.Busy.String(), "2"} {
 		if got := outcomeText(waiters[i]); got != want {
-			t.Errorf("write %d: %s, want %s", i, got, want)
+			t.Errorf("outcome of write %d = %s, want %s", i, got, want)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func TestSharedEntry_AllMembersLearnThatTheOutcomeIsUnknown(t *testing.T) {
 	g.pass(2000)
 	for i, w := range waiters {
 		if !errors.Is(w.err, raftgroup.ErrUnknown) {
-			t.Errorf("write %d: %s", i, outcomeText(w))
+			t.Errorf("outcome of write %d = %s, want ErrUnknown", i, outcomeText(w))
 		}
 	}
 }
@@ -177,11 +177,11 @@ func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
 		results++
 		if s := data.Stripe(data.Hash([]byte("a"))); s.TryLock() {
 			s.Unlock()
-			t.Errorf("a can be read during write %d", results)
+			t.Errorf("key a was unlocked while write %d was applied", results)
 		}
 	}))
 	if err != nil || results != 4 {
-		t.Errorf("%d results, %v", results, err)
+		t.Errorf("Apply produced %d results and error %v, want 4 and nil", results, err)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestSharedEntry_FailedCheckStopsOnlyItsTransaction(t *testing.T) {
 	}
 	const ok, failed = wire.OK, wire.VersionMismatch
 	if want := []wire.Status{ok, ok, failed, failed, ok, failed, failed, ok, ok}; !slices.Equal(got, want) {
-		t.Errorf("%v, want %v", got, want)
+		t.Errorf("statuses = %v, want %v", got, want)
 	}
 }
 
@@ -216,14 +216,15 @@ func TestSharedEntry_WithAnInvalidMemberChangesNothing(t *testing.T) {
 	put := putEntry("a", "1")
 	whole := sharedEntry(put, put)
 	for name, entry := range map[string][]byte{
-		"cut short":  whole[:len(whole)-1],
+		"truncated":  whole[:len(whole)-1],
 		"unknown op": sharedEntry(put, append(command.Begin(nil), 99, 0)),
 		"nested":     sharedEntry(put, whole),
 	} {
 		data := table(t)
 		g := NewGroup(types.Table(), 1, State{})
 		if err := g.Apply(data, 1, 1, entry, nil); err == nil || Refused(err) || data.Len() != 0 || g.State().Index != 0 {
-			t.Errorf("%s: %v, with %d keys", name, err, data.Len())
+			t.Errorf("%s: Apply returned %v and left %d keys, want a fatal error and no change",
+				name, err, data.Len())
 		}
 	}
 }
@@ -249,6 +250,6 @@ func TestSharedEntry_WatchGetsOneChangeForEachVersion(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s=%s at %d.%d", c.Key, c.Value, c.At.Index, c.At.Seen))
 	}
 	if want := []string{"a=3 at 2.0", "b=2 at 2.1"}; !slices.Equal(got, want) {
-		t.Errorf("the changes are %q, want %q", got, want)
+		t.Errorf("changes = %q, want %q", got, want)
 	}
 }

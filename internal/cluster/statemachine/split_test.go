@@ -63,7 +63,7 @@ func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 	}
 	fork := d.Fork()
 	if fork == nil || fork.ID() != 6 || fork.State() != d.State() || d.Fork() != nil {
-		t.Fatalf("the new group is %+v", fork)
+		t.Fatalf("Fork() = %+v, want group 6 at its parent's position, returned only once", fork)
 	}
 	both := command.AppendPut(put(kept), []byte(gone), nil, command.PutOp{})
 	command.SetCount(both, 2)
@@ -72,20 +72,21 @@ func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 		entry []byte
 		want  error
 	}{
-		"its own": {put(kept), nil}, "one that has moved": {put(gone), ErrMoved}, "both": {both, ErrMoved}, "a pattern": {sort, ErrMoved},
-		"a check":             {command.AppendCheck(command.Begin(nil), []byte(gone), 0), ErrMoved},
-		"a watch of a prefix": {command.AppendWatch(command.Begin(nil), command.Watch{Key: gone, Prefix: true, Until: 1 << 50}), nil},
-		"all":                 {command.AppendClock(command.Begin(nil)), nil},
-		"SWAPDB, which would exchange only its own": {command.AppendSwap(command.Begin(nil), 0, 1), ErrMoved},
+		"retained key": {put(kept), nil}, "moved key": {put(gone), ErrMoved}, "both": {both, ErrMoved}, "a pattern": {sort, ErrMoved},
+		"a check":      {command.AppendCheck(command.Begin(nil), []byte(gone), 0), ErrMoved},
+		"prefix watch": {command.AppendWatch(command.Begin(nil), command.Watch{Key: gone, Prefix: true, Until: 1 << 50}), nil},
+		"all":          {command.AppendClock(command.Begin(nil)), nil},
+		"SWAPDB, which would miss the moved keys": {command.AppendSwap(command.Begin(nil), 0, 1), ErrMoved},
 	} {
 		told := false
 		err := d.apply(c.entry, command.SinkFunc(func(int, *command.Result) { told = true }))
 		if err != c.want || told != (err == nil) || d.State().Index != d.index {
-			t.Errorf("%s: %v, a result: %v", name, err, told)
+			t.Errorf("%s: Apply returned %v (produced a result: %v), want %v and a result only on success",
+				name, err, told, c.want)
 		}
 	}
 	if err := fork.Apply(d.table, fork.State().Index+1, 4, put(gone), nil); err != nil {
-		t.Errorf("the new group refuses its key: %v", err)
+		t.Errorf("the new group rejected its own key: %v", err)
 	}
 	// The split must survive a restart.
 	again, err := RestoreGroup(types.Table(), 1, d.State(), d.AppendState(nil))
@@ -93,7 +94,7 @@ func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 		t.Fatalf("RestoreGroup() = %v, %v, want a group with the one split at %d", again, err, at)
 	}
 	if err := again.Apply(d.table, d.index+1, 3, put(gone), nil); err != ErrMoved {
-		t.Errorf("after a restart: %v", err)
+		t.Errorf("after a restart, Apply() of a moved key = %v, want ErrMoved", err)
 	}
 }
 
@@ -119,10 +120,10 @@ func TestSplit_ThatIsImpossibleHasNoEffect(t *testing.T) {
 		members []raftgroup.Replica
 		split   command.Split
 	}{
-		"while a replica is new":  {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}, {ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Learner}}, command.Split{At: 100, Into: 9}},
-		"of slots that have gone": {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 9000, Into: 9}},
-		"into one that exists":    {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 100, Into: 5}},
-		"of all slots":            {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 0, Into: 9}},
+		"group has a learner":      {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}, {ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Learner}}, command.Split{At: 100, Into: 9}},
+		"slots already moved":      {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 9000, Into: 9}},
+		"partition already exists": {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 100, Into: 5}},
+		"all slots would move":     {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 0, Into: 9}},
 	} {
 		d := newDivided(t)
 		if err := d.apply(split(9000, 5), nil); err != nil || d.Fork() == nil {
@@ -156,7 +157,7 @@ func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) 
 		t.Fatal(err)
 	}
 	if result.Status != wire.OK || result.Int != 1 {
-		t.Errorf("the result is %+v, want OK and 1", result)
+		t.Errorf("retry in the new group returned %+v, want OK and 1", result)
 	}
 }
 
@@ -172,12 +173,13 @@ func TestSplit_WatchOfAPrefixGoesOnInBothPartitions(t *testing.T) {
 	changes, _ := d.Changes("", true, wire.WatchPosition{Index: 2}, 1<<20)
 	var last wire.Change
 	if len(changes.Bodies) != 2 {
-		t.Fatalf("%d changes, not the write and the split", len(changes.Bodies))
+		t.Fatalf("got %d changes, want 2 (the write and the split)", len(changes.Bodies))
 	}
 	if _, err := last.Decode(changes.Bodies[1]); err != nil || last.Type != wire.ChangeSplit || last.Previous != 5 {
-		t.Errorf("the last change is %+v: %v", last, err)
+		t.Errorf("last change = %+v (error: %v), want a split into partition 5", last, err)
 	}
 	if changes, ok := d.Fork().Changes("", true, wire.WatchPosition{Index: 4}, 1<<20); !ok || len(changes.Bodies) > 0 {
-		t.Errorf("the new partition has the watch: %v, with %d changes", ok, len(changes.Bodies))
+		t.Errorf("Changes() in the new partition returned ok = %v and %d changes, want true and 0",
+			ok, len(changes.Bodies))
 	}
 }

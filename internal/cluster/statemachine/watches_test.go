@@ -43,7 +43,7 @@ func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.WatchPositi
 	t.Helper()
 	c, ok := w.g.Changes(key, prefix, from, 1<<30)
 	if !ok {
-		t.Fatalf("the changes of %q since %v are not known", key, from)
+		t.Fatalf("Changes(%q, from %v) reported that the changes are not available", key, from)
 	}
 	for _, body := range c.Bodies {
 		var change wire.Change
@@ -171,19 +171,19 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 		want := replicas[0].g.AppendState(nil)
 		for i, w := range replicas[1:] {
 			if !bytes.Equal(w.g.AppendState(nil), want) {
-				t.Errorf("replica %d remembers something else", i+2)
+				t.Errorf("replica %d has diverged from replica 1", i+2)
 			}
 		}
 		changes, _ := replicas[2].all(t, "a", true, start)
 		last := wire.WatchPosition{}
 		for _, c := range changes {
 			if !last.Before(c.At) {
-				t.Fatalf("%v comes after %v", c.At, last)
+				t.Fatalf("change at %v follows change at %v, want increasing positions", c.At, last)
 			}
 			last = c.At
 			_, exists := model[string(c.Key)]
 			if c.Type != wire.ChangeClear && exists != (c.Previous != 0) {
-				t.Fatalf("change %+v of a key that exists: %v", c, exists)
+				t.Fatalf("change %+v has a previous version that contradicts the model (key exists: %v)", c, exists)
 			}
 			switch c.Type {
 			case wire.ChangePut:
@@ -199,12 +199,12 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 			if strings.HasPrefix(string(e.Key), "a") {
 				found++
 				if got := model[string(e.Key)]; got != describe(e.Kind, e.Value) {
-					t.Errorf("%s is %q, the changes say %q", e.Key, e.Value, got)
+					t.Errorf("key %s is %q in the table, but %q after replaying the changes", e.Key, e.Value, got)
 				}
 			}
 		})
 		if found != len(model) {
-			t.Errorf("%d keys, the changes say %d: %v", found, len(model), model)
+			t.Errorf("the table has %d keys, but replaying the changes gives %d: %v", found, len(model), model)
 		}
 	})
 }
@@ -227,20 +227,23 @@ func TestWatches_ForgetTheOldestChanges(t *testing.T) {
 		w.apply(t, 2+i, command.AppendPut(command.Begin(nil), []byte("k"), value, command.PutOp{}))
 	}
 	if _, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 2}, 1<<20); ok {
-		t.Error("the first change is still known")
+		t.Error("the first change is still available, want it discarded")
 	}
 	if _, size := w.g.WatchStats(); size > watchBytes {
-		t.Errorf("%d bytes, the limit is %d", size, watchBytes)
+		t.Errorf("changes use %d bytes, want at most %d", size, watchBytes)
 	}
 	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: n}, 150<<10)
 	if !ok || len(c.Bodies) != 2 || (c.Next != (wire.WatchPosition{Index: n + 2}) && c.Next.Index != n+2) {
-		t.Fatalf("%v, %d changes, then %v", ok, len(c.Bodies), c.Next)
+		t.Fatalf("Changes() returned ok = %v, %d changes and next position %v; want true, 2 and index %d",
+			ok, len(c.Bodies), c.Next, n+2)
 	}
 	long := make([]byte, maxWatchedValue+1)
 	w.apply(t, n+2, command.AppendPut(command.Begin(nil), []byte("k"), long, command.PutOp{}))
 	changes, next := w.all(t, "k", false, wire.WatchPosition{Index: n + 2})
 	if len(changes) != 1 || !changes[0].ValueCut || !changes[0].OldCut || next.Index != n+3 {
-		t.Errorf("a long value: %d changes, then %v", len(changes), next)
+		t.Errorf("after writing an oversized value, got %d changes and next position %v; want 1 change "+
+			"with both values omitted, and index %d",
+			len(changes), next, n+3)
 	}
 }
 
@@ -256,18 +259,18 @@ func TestWatch_Ends(t *testing.T) {
 	put(3, 99)
 	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1)
 	if !ok || c.News == nil || c.Until != 100 {
-		t.Fatalf("Changes() = %+v, %v, want a channel for news and the end time 100", c, ok)
+		t.Fatalf("Changes() = %+v, %v; want a News channel and Until = 100", c, ok)
 	}
 	put(4, 100)
 	<-c.News
 	if _, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1); ok {
-		t.Error("it has not ended")
+		t.Error("the key watch is still active at its expiration time")
 	}
 	if changes, _ := w.all(t, "", true, wire.WatchPosition{Index: 3}); len(changes) != 2 {
-		t.Errorf("the other watch has %d changes", len(changes))
+		t.Errorf("the prefix watch has %d changes, want 2", len(changes))
 	}
 	put(5, 200)
 	if n, size := w.g.WatchStats(); n != 0 || size != 0 || w.g.Watched() != nil {
-		t.Errorf("%d watches with %d bytes are left", n, size)
+		t.Errorf("after all watches expired, WatchStats() = %d, %d; want 0, 0", n, size)
 	}
 }

@@ -11,7 +11,7 @@ import (
 func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 	switch {
 	case len(h.Lacking) > 0:
-		return "undo lacks the change log of " + partitionList(h.Lacking)
+		return "undo is missing the change log of " + partitionList(h.Lacking)
 	case h.SinceMs == 0:
 		return "undo reaches back to the beginning"
 	}
@@ -25,7 +25,7 @@ func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 func (h *Health) noteRetentionHold(s *wire.ChangeLogStatus) {
 	if s.HeldUntilMs != 0 {
 		format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
-		h.note("an undo holds the change log since %s, as far as the disks allow, until it is complete or until %s",
+		h.note("an undo holds the change log since %s (as disk space allows), until it completes or until %s",
 			format(s.HeldMs), format(s.HeldUntilMs))
 	}
 }

@@ -17,11 +17,12 @@ func Converged(st *wire.ClusterStatus) error {
 	}
 	for _, p := range st.Partitions {
 		if p.Leader != p.Target[0] {
-			return fmt.Errorf("partition %d has the leader %q instead of %s", p.Number, p.Leader, p.Target[0])
+			return fmt.Errorf("partition %d is led by %q instead of its preferred leader %s",
+				p.Number, p.Leader, p.Target[0])
 		}
 	}
 	if st.TargetsChange {
-		return errors.New("some partitions will get another preferred leader")
+		return errors.New("the preferred leader of some partitions is about to change")
 	}
 	return nil
 }
@@ -33,7 +34,7 @@ func ReplicasPlaced(st *wire.ClusterStatus) error {
 		return errors.New("the meta group has no leader")
 	}
 	if pending := len(st.Moves) + st.MovesWaiting + st.Splits.Waiting; pending > 0 {
-		return fmt.Errorf("%d moves or splits have not ended", pending)
+		return fmt.Errorf("%d moves or splits have not finished", pending)
 	}
 	active := map[string]bool{}
 	for _, n := range st.Nodes {
@@ -46,11 +47,13 @@ func ReplicasPlaced(st *wire.ClusterStatus) error {
 	}
 	for _, p := range st.Partitions {
 		if p.Moving || p.Splitting != 0 || len(p.Replicas) != min(st.Replicas, len(active)) {
-			return fmt.Errorf("partition %d is moving or splitting, with %d replicas", p.Number, len(p.Replicas))
+			return fmt.Errorf("partition %d is moving, splitting or not at its replica count (it has %d replicas)",
+				p.Number, len(p.Replicas))
 		}
 		for _, r := range p.Replicas {
 			if r.Role != wire.ReplicaVoter || !active[r.Node] || !slices.Contains(p.Target, r.Node) {
-				return fmt.Errorf("partition %d has a %s on node %s", p.Number, r.Role, r.Node)
+				return fmt.Errorf("partition %d has a %s on node %s that is not in its final state",
+					p.Number, r.Role, r.Node)
 			}
 		}
 	}

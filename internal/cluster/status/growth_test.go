@@ -36,7 +36,7 @@ func TestJudge_WarnsOfEachZoneThatTheClusterCouldNotLose(t *testing.T) {
 		}
 		got := slices.DeleteFunc(Judge(st).Notes, func(note string) bool { return !strings.HasPrefix(note, "the loss") })
 		if !slices.Equal(got, tc.want) {
-			t.Errorf("zones %q: %q", tc.zones, got)
+			t.Errorf("zones %q: warnings = %q, want %q", tc.zones, got, tc.want)
 		}
 	}
 }

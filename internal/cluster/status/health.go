@@ -64,7 +64,7 @@ func (h *Health) because(v Verdict, format string, args ...any) {
 // the remaining nodes keep serving.
 func (h *Health) Caveat() string {
 	if h.Verdict == Healthy && h.RefusesWrites {
-		return ", but refuses writes"
+		return ", but rejects writes"
 	}
 	if h.Verdict == Healthy && h.Fragile {
 		return ", but cannot survive the loss of a node"
@@ -153,7 +153,7 @@ func (h *Health) judgeWrites(st *wire.ClusterStatus) {
 func (h *Health) addRefusals(node string, causes map[string]string) {
 	for _, cause := range slices.Sorted(maps.Keys(causes)) {
 		h.RefusesWrites = true
-		h.Problems = append(h.Problems, node+" refuses writes, because "+causes[cause])
+		h.Problems = append(h.Problems, node+" rejects writes because "+causes[cause])
 	}
 }
 
@@ -197,10 +197,10 @@ func (h *Health) judgePartitions(v *View) {
 	}
 	h.becauseOf(minority, Unavailable, "without a majority of replicas")
 	if len(minority) > 0 {
-		h.note("start the missing nodes, or see 'vega-server recover --help' if their data is lost for good")
+		h.note("start the missing nodes, or see 'vega-server recover --help' if their data is permanently lost")
 	}
 	h.becauseOf(leaderless, Unavailable, "without a leader")
-	h.becauseOf(belowMinimum, Unavailable, "with fewer voters than min-replicas, and so without writes")
+	h.becauseOf(belowMinimum, Unavailable, "rejecting writes with fewer voters than min-replicas")
 	h.becauseOf(fewer, Degraded, "with fewer live replicas than wanted")
 	h.becauseOf(behind, Degraded, "with a replica that is catching up")
 }
@@ -228,7 +228,8 @@ func (h *Health) judgeLinks(v *View) {
 	}
 	slices.Sort(links)
 	for _, link := range slices.Compact(links) {
-		h.because(Degraded, "the link between %s is broken: both nodes run, but cannot reach each other", link)
+		h.because(Degraded, "the link between %s is broken: both nodes are running, but cannot "+
+			"reach each other", link)
 	}
 }
 
@@ -254,15 +255,15 @@ func (h *Health) judgeNodes(v *View) {
 		h.noteLoading(&n)
 		newest = max(newest, n.NewerProtocol)
 		if len(n.Damaged) > 0 {
-			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s",
+			h.because(Degraded, "node %s has corrupt replicas, which the other nodes will replace: %s",
 				n.Name, partitionList(n.Damaged))
 		}
 		if n.OutOfMemory {
-			h.because(Degraded, "node %s has stopped replicating, because the data does not fit into its memory: "+
-				"raise its memory-limit, or delete data", n.Name)
+			h.because(Degraded, "node %s has stopped replicating because the data does not fit in its "+
+				"memory: raise its memory-limit or delete data", n.Name)
 		}
 		if n.DiskFails {
-			h.because(Degraded, "the disk of node %s is full, or does not respond", n.Name)
+			h.because(Degraded, "the disk of node %s is full or is not responding", n.Name)
 		}
 		if n.UsersProblem != "" {
 			h.because(Degraded, "node %s has an error: %s", n.Name, n.UsersProblem)
@@ -275,11 +276,11 @@ func (h *Health) judgeNodes(v *View) {
 			h.note("node %s %s", n.Name, n.DictionaryProblem)
 		}
 		if n.ClockJumps > 0 {
-			h.note("the clock of node %s has jumped %s since the node started; its log says when",
+			h.note("the clock of node %s has jumped %s since the node started; see its log for details",
 				n.Name, CountOf(n.ClockJumps, "time"))
 		}
 		if n.Admission == wire.AdmitAnyone {
-			h.note("node %s accepts any other node without a proof: give the cluster a secret", n.Name)
+			h.note("node %s accepts other nodes without authentication: configure a cluster secret", n.Name)
 		}
 	}
 	if current := v.Status.PeerProtocol; newest > current {
@@ -316,7 +317,7 @@ func (h *Health) noteEmptying(n *wire.NodeStatus) {
 	case n.Leaving:
 		h.note("node %s is being removed: %s left", n.Name, CountOf(n.Replicas, "replica"))
 	case n.Replicas == 0:
-		h.note("node %s is drained: it is empty, until vega-client cluster undrain", n.Name)
+		h.note("node %s is drained: it stays empty until you run vega-client cluster undrain", n.Name)
 	default:
 		h.note("node %s is draining: %s left", n.Name, CountOf(n.Replicas, "replica"))
 	}
@@ -325,16 +326,16 @@ func (h *Health) noteEmptying(n *wire.NodeStatus) {
 func (h *Health) notePlacement(v *View) {
 	st := v.Status
 	if members := v.Members(); st.Replicas > members && members > 0 && !v.Standalone() {
-		h.note("%s wanted of each partition, but the cluster has only %s",
+		h.note("each partition should have %s, but the cluster has only %s",
 			CountOf(st.Replicas, "replica"), CountOf(members, "node"))
 	}
 	if st.Paused {
-		h.note("placement is paused: no replica is moved until vega-client cluster resume")
+		h.note("placement is paused: no replicas will move until you run vega-client cluster resume")
 	}
 	switch moving := CountOf(len(st.Moves), "replica"); {
 	case st.MovesWaiting > 0 && !st.Paused:
-		h.note("%s on the way, %s to come", moving, Thousands(st.MovesWaiting))
+		h.note("%s moving, %s waiting to move", moving, Thousands(st.MovesWaiting))
 	case len(st.Moves) > 0:
-		h.note("%s on the way", moving)
+		h.note("%s moving", moving)
 	}
 }

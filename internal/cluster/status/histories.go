@@ -23,14 +23,16 @@ func (h *Health) judgeHistories(v *View) {
 				groups += " and " + partitionList(n.Halted[1:])
 			}
 		}
-		h.because(Degraded, "node %s has halted replicas that contradict their leaders (%s), and may have the only "+
-			"copy of acknowledged writes: keep its data directory, and see docs/recovery.md#a-replica-has-halted",
+		h.because(Degraded, "node %s has halted replicas that contradict their leaders (%s), and may hold "+
+			"the only copy of acknowledged writes: keep its data directory, and see "+
+			"docs/recovery.md#a-replica-has-halted",
 			n.Name, groups)
 	}
 	slices.Sort(setBack)
 	for _, id := range slices.Compact(setBack) {
-		h.because(Degraded, "node %s was set back to an old copy of its data directory, and is refused: "+
-			"follow docs/recovery.md#a-node-was-set-back before you stop a node or delete data", v.Name(id))
+		h.because(Degraded, "node %s was set back to an old copy of its data directory, so the cluster "+
+			"rejects it: follow docs/recovery.md#a-node-was-set-back before you stop a "+
+			"node or delete data", v.Name(id))
 	}
 }
 
@@ -47,12 +49,12 @@ func (h *Health) judgePowerCuts(v *View) {
 		if len(waiting) == 0 {
 			continue
 		}
-		advice := "it runs, so check its disk and its links if this lasts"
+		advice := "it is running, so check its disk and network if this persists"
 		if v.Down(awaited.ID) {
-			advice = "start it, or give up these writes with vega-client cluster remove " + awaited.Name + " --force"
+			advice = "start it, or abandon these writes with vega-client cluster remove " + awaited.Name + " --force"
 		}
-		h.because(Unavailable, "after a power cut, %s must wait for node %s, which may have the newest writes: "+
-			"%s (docs/recovery.md#after-a-power-cut)", partitionList(waiting), awaited.Name, advice)
+		h.because(Unavailable, "after a power failure, %s must wait for node %s, which may have the latest "+
+			"writes: %s (docs/recovery.md#after-a-power-cut)", partitionList(waiting), awaited.Name, advice)
 	}
 }
 

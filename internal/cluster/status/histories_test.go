@@ -23,13 +23,13 @@ func TestPowerCut_ReplicaInDoubtDelaysHealthAndReadiness(t *testing.T) {
 		t.Helper()
 		health := Judge(st)
 		if why := New(st).WhyNotReady(false); health.Verdict != verdict || (why == "") != ready {
-			t.Errorf("%s: the status is %q and WhyNotReady %q, want %v and ready = %v",
+			t.Errorf("%s: status = %q, WhyNotReady() = %q; want verdict %v and ready = %v",
 				when, health.Line(), why, verdict, ready)
 		}
 	}
-	check("before the cut", Healthy, true)
+	check("before the power failure", Healthy, true)
 	st.Nodes[0].InDoubt = []int{0}
-	check("in doubt", Degraded, false)
+	check("while recovering", Degraded, false)
 	st.Nodes[2].State = wire.NodeDown
 	st.Nodes[0].WaitsFor = map[string][]int{"c": {0}}
 	check("waiting for a missing node", Unavailable, true) // ready, to serve other partitions

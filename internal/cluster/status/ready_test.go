@@ -40,17 +40,18 @@ func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
 		want   string // prefix of the status line
 	}{
 		{"three nodes", func(*wire.ClusterStatus) {}, "healthy"},
-		{"two replicas are wanted", func(st *wire.ClusterStatus) { st.Replicas = 2 },
+		{"two replicas configured", func(st *wire.ClusterStatus) { st.Replicas = 2 },
 			"healthy, but cannot survive the loss of a node"},
-		{"a drain has begun", func(st *wire.ClusterStatus) { st.Nodes[2].State = wire.NodeDraining },
+		{"a node is draining", func(st *wire.ClusterStatus) { st.Nodes[2].State = wire.NodeDraining },
 			"healthy, but cannot survive the loss of a node"},
 		{"forming", func(st *wire.ClusterStatus) { st.Forming = 3 },
 			"unavailable: the new cluster takes no writes until 3"},
-		{"below the minimum", func(st *wire.ClusterStatus) {
+		{"fewer voters than the minimum", func(st *wire.ClusterStatus) {
 			st.Partitions[1].Replicas = st.Partitions[1].Replicas[:1]
 		},
 			"unavailable: 1 partition with fewer voters than min-replicas"},
-		{"the third vote is not settled", func(st *wire.ClusterStatus) { st.Partitions[0].Voters = []string{"a", "b"} },
+		{"the third voter is not confirmed yet",
+			func(st *wire.ClusterStatus) { st.Partitions[0].Voters = []string{"a", "b"} },
 			"degraded: 1 partition with fewer live replicas"},
 		{"the meta group has two voters", func(st *wire.ClusterStatus) { st.Meta.Voters = []string{"a", "b"} },
 			"degraded: the meta group has fewer live voters"},
@@ -68,7 +69,7 @@ func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
 		h := Judge(st)
 		if got := h.Line(); !strings.HasPrefix(got, c.want) || (c.want == "healthy" && got != c.want) ||
 			len(h.Reasons) > 1 {
-			t.Errorf("%s: the line is %q, want one that starts with %q and has one reason at most", c.name, got, c.want)
+			t.Errorf("%s: Line() = %q, want prefix %q and at most one reason", c.name, got, c.want)
 		}
 	}
 }
@@ -83,17 +84,17 @@ func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
 		change func(st *wire.ClusterStatus)
 		want   string // substring of the reason, or empty if the node is ready
 	}{
-		{"it has caught up", func(*wire.ClusterStatus) {}, ""},
+		{"caught up", func(*wire.ClusterStatus) {}, ""},
 		{"another node is down", func(st *wire.ClusterStatus) { lose(st, 1) }, ""},
-		{"it has returned during a long move", func(st *wire.ClusterStatus) { st.MovesWaiting = 5 }, ""},
+		{"restarted during a long move", func(st *wire.ClusterStatus) { st.MovesWaiting = 5 }, ""},
 		{"the cluster is forming", func(st *wire.ClusterStatus) { st.Forming = 3 }, "takes no writes"},
-		{"it needs a snapshot", func(st *wire.ClusterStatus) { st.Partitions[1].Replicas[2].State = "snapshot" },
+		{"needs a snapshot", func(st *wire.ClusterStatus) { st.Partitions[1].Replicas[2].State = "snapshot" },
 			"catching up with partition 1"},
-		{"it is loading a snapshot", func(st *wire.ClusterStatus) { st.Nodes[2].Loading = []wire.LoadStatus{{Partition: 1}} },
+		{"loading a snapshot", func(st *wire.ClusterStatus) { st.Nodes[2].Loading = []wire.LoadStatus{{Partition: 1}} },
 			"catching up with partition 1"},
-		{"its replica is damaged", func(st *wire.ClusterStatus) { st.Nodes[2].Damaged = []int{0} },
+		{"corrupt replica", func(st *wire.ClusterStatus) { st.Nodes[2].Damaged = []int{0} },
 			"catching up with partition 0"},
-		{"its damaged replica is being copied again", func(st *wire.ClusterStatus) {
+		{"corrupt replica is being rebuilt", func(st *wire.ClusterStatus) {
 			st.Partitions[0].Voters = []string{"a", "b"}
 			st.Partitions[0].Replicas[2].Role = wire.ReplicaLearner
 		}, "catching up with partition 0"},
@@ -102,19 +103,19 @@ func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
 			st.Partitions[1].Replicas[0].Node = "x"
 			st.Partitions[1].Replicas[1].Node = "y"
 		}, ""},
-		{"it is empty at the address of a dead member", func(st *wire.ClusterStatus) {
+		{"empty node at the address of a dead member", func(st *wire.ClusterStatus) {
 			st.Nodes[2].State = wire.NodeDown
 			addEmptyNode(st, "c:1")
 		}, "has not taken over from node c"},
-		{"it is empty, and a member was dead before it came", func(st *wire.ClusterStatus) {
+		{"empty node that joined after a member died", func(st *wire.ClusterStatus) {
 			lose(st, 2)
 			addEmptyNode(st, "d:1")
 		}, "has not taken over from node c"},
-		{"it is new, and moves are due", func(st *wire.ClusterStatus) {
+		{"new node with pending moves", func(st *wire.ClusterStatus) {
 			addEmptyNode(st, "d:1")
 			st.MovesWaiting = 1
 		}, "its share"},
-		{"it is new, and the cluster has no use for it", func(st *wire.ClusterStatus) { addEmptyNode(st, "d:1") }, ""},
+		{"new node that is assigned no replicas", func(st *wire.ClusterStatus) { addEmptyNode(st, "d:1") }, ""},
 	} {
 		st := trio()
 		c.change(st)
@@ -147,7 +148,7 @@ func TestAwaitedIndex_IsAnAdvancingBuildThatAReadyNodeHas(t *testing.T) {
 			st.Nodes[0].Indexes = map[string]string{"0/i": c.own}
 		}
 		if health := Judge(st); health.Indexing != c.isAwaited {
-			t.Errorf("%+v: the status is %q", c, health.Line())
+			t.Errorf("%+v: Indexing = %v, want %v (status %q)", c, health.Indexing, c.isAwaited, health.Line())
 		}
 	}
 }

@@ -11,10 +11,11 @@ import (
 // Standby describes how far a standby cluster lags behind its source.
 func Standby(s *wire.StandbyStatus, now time.Time) string {
 	if s.CompleteMs == 0 {
-		return "standby: refuses writes, and no follower reports"
+		return "standby: rejects writes, and no follower is reporting progress"
 	}
 	lag := max(now.Sub(time.UnixMilli(s.CompleteMs)), 0)
-	return fmt.Sprintf("standby: refuses writes, and is at most %v behind its source", lag.Round(100*time.Millisecond))
+	return fmt.Sprintf("standby: rejects writes, and is at most %v behind its source",
+		lag.Round(100*time.Millisecond))
 }
 
 // StandbyUsers formats StandbyStatus.DifferingUsers as a line of text, without a trailing newline.

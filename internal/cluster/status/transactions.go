@@ -24,7 +24,7 @@ func (h *Health) judgeTransactions(v *View) {
 		text := fmt.Sprintf("a transaction has locked keys for %d s in %s",
 			b.AgeMs/1000, partitionList(b.Locked))
 		if missing := v.waitsFor(&b); len(missing) > 0 {
-			text += ": it waits for " + partitionList(missing)
+			text += ": it is waiting for " + partitionList(missing)
 		}
 		h.because(Degraded, "%s", text)
 	}
@@ -56,7 +56,7 @@ func (v *View) Transactions() (lines []string) {
 	if c.Across > 0 {
 		add("%s of %s in the last minute crossed partitions",
 			Percent(c.Across, c.Across+c.Within), CountOf(c.Across+c.Within, "write"))
-		add("%.1f writes in a batch, %.2f attempts for each, keys locked for %.1f ms",
+		add("%.1f writes per batch, %.2f attempts per write, keys locked for %.1f ms",
 			mean(c.Across, c.Committed), mean(c.Attempts, c.Across), mean(c.LockedMicros, c.Locks)/1000)
 	}
 	if c.Committed+c.Aborted+c.Unknown+c.Recovered > 0 || len(t.Pending) > 0 {

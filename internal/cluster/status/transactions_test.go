@@ -25,6 +25,6 @@ func TestJudge_NamesThePartitionThatAnOldBatchWaitsFor(t *testing.T) {
 	}}
 	want := Reason{Degraded, "a transaction has locked keys for 12 s in partition 1: it waits for partition 2"}
 	if reasons := Judge(st).Reasons; len(reasons) != without+1 || !slices.Contains(reasons, want) {
-		t.Errorf("reasons: %v", reasons)
+		t.Errorf("Reasons = %v, want %d reasons including %v", reasons, without+1, want)
 	}
 }

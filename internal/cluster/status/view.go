@@ -179,15 +179,15 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	}
 	switch {
 	case c.damaged > 0:
-		return fmt.Sprintf("%d of %d replicas, %d damaged", c.live, c.wanted, c.damaged), Degraded
+		return fmt.Sprintf("%d of %d replicas, %d corrupt", c.live, c.wanted, c.damaged), Degraded
 	case c.live < c.wanted:
 		return fmt.Sprintf("%d of %d replicas", c.live, c.wanted), Degraded
 	case c.current < c.live:
 		return "catching up", Degraded
 	case p.Splitting > 0:
-		return fmt.Sprintf("splits into %d", p.Splitting), Healthy
+		return fmt.Sprintf("splitting into %d", p.Splitting), Healthy
 	case p.Moving:
-		return "waits to move", Healthy
+		return "waiting to move", Healthy
 	}
 	return "ok", Healthy
 }

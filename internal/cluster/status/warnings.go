@@ -31,7 +31,7 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 	// Pausing placement does not delay a forced removal.
 	movesReplicas := leaves || r.Op == wire.AdminRebalance
 	if v.Status.Paused && movesReplicas && !r.Force {
-		warn("placement is paused: nothing is moved until vega-client cluster resume")
+		warn("placement is paused: nothing will move until you run vega-client cluster resume")
 	}
 	return warnings
 }

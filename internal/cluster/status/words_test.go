@@ -38,17 +38,17 @@ func TestRanges_AreShortAndTrue(t *testing.T) {
 			}
 			var f, l int
 			if json.Unmarshal([]byte(from), &f) != nil || json.Unmarshal([]byte(to), &l) != nil {
-				t.Fatal(text)
+				t.Fatalf("Ranges(%v) = %q, which cannot be parsed", sorted, text)
 			}
 			for n := f; n <= l; n++ {
 				if back == len(sorted) || sorted[back] != n {
-					t.Fatalf("%v became %s", sorted, text)
+					t.Fatalf("Ranges(%v) = %s, which expands to different numbers", sorted, text)
 				}
 				back++
 			}
 		}
 		if back != len(sorted) {
-			t.Fatalf("%v became %s", sorted, text)
+			t.Fatalf("Ranges(%v) = %s, which omits some numbers", sorted, text)
 		}
 	})
 }

@@ -29,7 +29,7 @@ func (t *Transport) accept() {
 		}
 		if err != nil { // for example, too many open files
 			if t.logLimiter.allow("accept") {
-				t.log.Error("cannot accept a peer's connection", "error", err)
+				t.log.Error("failed to accept a peer connection", "error", err)
 			}
 			if !timeutil.Sleep(t.ctx, t.limits.PauseMin) {
 				return
@@ -84,7 +84,7 @@ func (t *Transport) serve(c *conn) {
 		// balancer health checks do this routinely, and some of them reset the connection.
 		hungUp := err == io.EOF || errors.Is(err, syscall.ECONNRESET)
 		if !hungUp && t.ctx.Err() == nil && t.logLimiter.allow("handshake "+from) {
-			t.log.Warn("a connection to the peer port was closed before it was established",
+			t.log.Warn("handshake on the peer port failed",
 				"from", c.RemoteAddr(), "error", err)
 		}
 		return
@@ -163,8 +163,8 @@ func (c *conn) acceptHello(pause time.Duration) (hello, error) {
 	}
 	if err := c.upgrade(ctx, false); err != nil {
 		if errors.As(err, new(tls.RecordHeaderError)) {
-			err = fmt.Errorf("the other side does not speak TLS, and this node's peer port does: "+
-				"give both the same peer TLS settings: %w", err)
+			err = fmt.Errorf("the remote side does not use TLS, but this node's peer port does; use the "+
+				"same peer TLS settings on both nodes: %w", err)
 		}
 		return hello{}, err
 	}
@@ -213,33 +213,34 @@ func (t *Transport) checkHello(h hello) *RefusedError {
 	switch {
 	case h.highest < t.oldest():
 		return refuse(WrongVersion,
-			"you speak versions %d to %d of the peer protocol, "+
-				"this cluster needs %d: start this node with a newer release",
+			"the connecting node supports peer protocol versions %d to %d, but the cluster requires "+
+				"version %d; upgrade the connecting node to a newer release",
 			h.lowest, h.highest, t.oldest())
 	case h.lowest > t.newest():
 		return refuse(WrongVersion,
-			"you speak versions %d to %d of the peer protocol, this node only %d to %d: "+
-				"upgrade this node first, by way of a release between the two",
+			"the connecting node supports peer protocol versions %d to %d, but the node it dialed supports "+
+				"only %d to %d; upgrade the older node first, using an intermediate release",
 			h.lowest, h.highest, t.oldest(), t.newest())
 	case h.from.IsZero() || !servesPurpose:
-		return refuse(BadRequest, "the hello lacks a node id or a known purpose")
+		return refuse(BadRequest, "the hello has no node ID or an unsupported purpose")
 	case h.from == self && h.boot == t.options.Boot:
-		return refuse(OwnAddress, "this is your own address")
+		return refuse(OwnAddress, "the node has dialed its own address")
 	case h.from == self:
 		return refuse(CopyRunning,
-			"this node has the same id, %s: a copy of its data directory is running; "+
-				"stop one of them, and start each node on a data directory of its own", self)
+			"both nodes have the ID %s, so one is running on a copy of the other's data directory; stop "+
+				"one of them, and give each node its own data directory", self)
 	case nonMember && h.purpose != purposeCall:
-		return refuse(BadRequest, "only calls are taken without the id of the cluster")
+		return refuse(BadRequest, "only calls are accepted without a cluster ID")
 	case !nonMember && cluster.IsZero():
 		return refuse(WrongCluster, "this node does not belong to a cluster yet")
 	case !nonMember && h.cluster != cluster:
 		return refuse(WrongCluster,
-			"this node belongs to cluster %.8s…, you to %.8s…: check the addresses of the peers", cluster, h.cluster)
+			"this node belongs to cluster %.8s…, but the connecting node belongs to %.8s…; check "+
+				"the peer addresses", cluster, h.cluster)
 	case h.to.IsZero() && h.purpose != purposeCall:
-		return refuse(BadRequest, "the hello does not say who is expected here")
+		return refuse(BadRequest, "the hello does not specify the expected node ID")
 	case !h.to.IsZero() && h.to != self:
-		return refuse(WrongNode, "node %s lives at this address, not node %s", self, h.to)
+		return refuse(WrongNode, "this address belongs to node %s, not node %s", self, h.to)
 	}
 	return nil
 }
@@ -267,10 +268,10 @@ func (t *Transport) admit(h hello) (*peer, *RefusedError) {
 	t.mu.Unlock()
 	switch {
 	case p == nil:
-		return nil, refuse(Busy, "this node knows %d nodes already, its limit", t.limits.Peers)
+		return nil, refuse(Busy, "this node already knows %d nodes, which is its limit", t.limits.Peers)
 	case p.stalePeer(h.boot):
-		return nil, refuse(DuplicateID, "a newer process has connected with your node id %s: "+
-			"a copy of the data directory is running; stop one of them", h.from)
+		return nil, refuse(DuplicateID, "a newer process has connected with the same node ID %s, so a copy "+
+			"of the data directory is in use; stop one of the two processes", h.from)
 	}
 	return p, t.establish(h)
 }
@@ -283,11 +284,12 @@ func (t *Transport) establish(h hello) *RefusedError {
 	nonMember := h.cluster.IsZero()
 	switch {
 	case t.established >= t.limits.Connections:
-		return refuse(Busy, "this node has %d connections, its limit", t.established)
+		return refuse(Busy, "this node has reached its limit of %d incoming connections", t.established)
 	case h.purpose == purposeSnapshot && t.receiving >= t.limits.Snapshots:
-		return refuse(Busy, "this node receives %d snapshots, its limit; try again", t.receiving)
+		return refuse(Busy, "this node has reached its limit of %d concurrent incoming "+
+			"snapshots; try again", t.receiving)
 	case nonMember && t.nonMemberCalls >= t.limits.NonMemberCalls:
-		return refuse(Busy, "this node answers %d nodes that are not of the cluster, its limit; try again",
+		return refuse(Busy, "this node has reached its limit of %d concurrent calls from non-members; try again",
 			t.nonMemberCalls)
 	}
 	t.countEstablished(h, 1)

@@ -50,6 +50,6 @@ func TestSend_AllocatesNothingInSteadyUse(t *testing.T) {
 	}
 	send()
 	if got := testing.AllocsPerRun(1000, send); got > 0 {
-		t.Errorf("%v allocations for each frame from Send to Handler", got)
+		t.Errorf("got %v allocations per frame between Send and the Handler, want 0", got)
 	}
 }

@@ -31,7 +31,7 @@ func (t *Transport) CallNode(ctx context.Context, to ring.NodeID, kind uint8, bo
 
 func (t *Transport) call(ctx context.Context, addr string, to ring.NodeID, kind uint8, body []byte) ([]byte, error) {
 	if len(body) > t.limits.CallBytes {
-		return nil, fmt.Errorf("a call of %d bytes, the limit is %d", len(body), t.limits.CallBytes)
+		return nil, fmt.Errorf("call request of %d bytes exceeds the limit of %d", len(body), t.limits.CallBytes)
 	}
 	c, peer, err := t.open(ctx, addr, to, purposeCall)
 	if err != nil {
@@ -73,7 +73,7 @@ func (t *Transport) receiveCall(c *conn, h hello) error {
 		return err
 	}
 	if len(request) < callHeader {
-		return fmt.Errorf("a call of %d bytes has no header", len(request))
+		return fmt.Errorf("call request of %d bytes is too short to contain a header", len(request))
 	}
 	limit := t.limits.Call
 	if ms := le.Uint32(request[1:]); ms > 0 {
@@ -86,7 +86,7 @@ func (t *Transport) receiveCall(c *conn, h hello) error {
 		reply, err = t.options.Handler.Call(ctx, from, request[0], request[callHeader:])
 	})
 	if err == nil && len(reply) > t.limits.CallBytes {
-		err = fmt.Errorf("the reply has %d bytes, the limit is %d", len(reply), t.limits.CallBytes)
+		err = fmt.Errorf("call reply of %d bytes exceeds the limit of %d", len(reply), t.limits.CallBytes)
 	}
 	return c.sendReply(reply, err)
 }

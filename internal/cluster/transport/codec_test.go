@@ -30,7 +30,7 @@ func TestCodec_HellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
 		}
 		b := h.append(nil)
 		if got, err := readHello(bytes.NewReader(b)); err != nil || got != h || len(b) != helloSize {
-			t.Fatalf("%+v, %v in %d bytes", got, err, len(b))
+			t.Fatalf("readHello() = %+v, %v from %d bytes, want %+v from %d bytes", got, err, len(b), h, helloSize)
 		}
 		a := answer{
 			version: rapid.Byte().Draw(t, "version"), code: RefusalCode(rapid.Uint16().Draw(t, "code")),
@@ -38,11 +38,11 @@ func TestCodec_HellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
 			text: strings.Repeat("t", rapid.IntRange(0, maxText).Draw(t, "text")),
 		}
 		if got, err := readAnswer(bytes.NewReader(a.append(nil))); err != nil || got != a {
-			t.Fatalf("readAnswer() = %+v, %v, want %+v", got, err, a)
+			t.Fatalf("readHelloReply() = %+v, %v, want %+v", got, err, a)
 		}
-		b[rapid.IntRange(0, helloSize-1).Draw(t, "damaged byte")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "damaged bit")
+		b[rapid.IntRange(0, helloSize-1).Draw(t, "corrupt byte")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "corrupt bit")
 		if _, err := readHello(bytes.NewReader(b)); err == nil {
-			t.Fatal("a damaged hello was taken")
+			t.Fatal("readHello() accepted a hello with a flipped bit, want an error")
 		}
 	})
 }
@@ -51,12 +51,12 @@ func TestCodec_HelloIsLaidOutAsDocumented(t *testing.T) {
 	h := hello{lowest: 1, highest: 2, purpose: purposeCall, cluster: ring.NodeID{0xaa}, from: ring.NodeID{0xbb}, to: ring.NodeID{0xcc}, boot: 0x0102030405060708}
 	want := "564e4f4445" + "010203" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "cc" + strings.Repeat("00", 15) + "0807060504030201"
 	if got := fmt.Sprintf("%x", h.append(nil)[:64]); got != want {
-		t.Errorf("%s\ninstead of\n%s", got, want)
+		t.Errorf("encoded hello:\n%s\nwant:\n%s", got, want)
 	}
 	a := answer{version: 1, code: Busy, node: ring.NodeID{0xaa}, cluster: ring.NodeID{0xbb}, boot: 1, text: "no"}
 	want = "564e4f4445" + "01" + "0900" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "0100000000000000" + "0200" + "0000"
 	if got := a.append(nil); fmt.Sprintf("%x", got[:52]) != want || string(got[56:]) != "no" {
-		t.Errorf("%x\ninstead of\n%s", got, want)
+		t.Errorf("encoded reply:\n%x\nwant prefix:\n%s", got, want)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestCodec_TextsFromTheNetworkAreFitForALog(t *testing.T) {
 	a := answer{version: 1, code: Busy, text: "two\nlines\x1b[31m and \xff" + strings.Repeat("x", 1000)}
 	got, err := readAnswer(bytes.NewReader(a.append(nil)))
 	if err != nil || len(got.text) != maxText || strings.ContainsFunc(got.text, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		t.Errorf("readAnswer() has the text %q and the error %v, want %d printable bytes", got.text, err, maxText)
+		t.Errorf("readHelloReply() returned text %q and error %v, want %d printable bytes", got.text, err, maxText)
 	}
 }
 
@@ -88,11 +88,12 @@ func TestCodec_FramesAreReadHoweverTheyAreCut(t *testing.T) {
 		for i, size := range sizes {
 			got, err := frames.next()
 			if err != nil || !bytes.Equal(got, bytes.Repeat([]byte{byte(i)}, size)) {
-				t.Fatalf("frame %d of %d bytes: got %d, %v", i, size, len(got), err)
+				t.Fatalf("frame %d: next() = %d bytes, %v, want the %d bytes that were written",
+					i, len(got), err, size)
 			}
 		}
 		if _, err := frames.next(); err != io.EOF {
-			t.Fatalf("at the end: %v", err)
+			t.Fatalf("next() after the last frame returned %v, want io.EOF", err)
 		}
 	})
 }
@@ -114,21 +115,22 @@ func TestCodec_SnapshotsBodyIsCompleteOnlyWithItsEnd(t *testing.T) {
 		stream [][]byte
 		want   string // substring of the error, or empty if the body is complete
 	}{
-		"complete":              {6, [][]byte{piece("abc"), alive, piece("def"), end(6)}, ""},
-		"of unknown size":       {-1, [][]byte{piece("abc"), piece("def"), end(6)}, ""},
-		"empty":                 {0, [][]byte{end(0)}, ""},
-		"with an empty piece":   {3, [][]byte{piece(""), piece("abc"), end(3)}, ""},
-		"cut":                   {6, [][]byte{piece("abc")}, "unexpected EOF"},
-		"a piece is missing":    {-1, [][]byte{piece("abc"), end(6)}, "6 bytes ended after 3"},
-		"shorter than it said":  {6, [][]byte{piece("abc"), end(3)}, "but it has 3"},
-		"longer than it said":   {3, [][]byte{piece("abc"), piece("d"), end(4)}, "larger than the announced"},
-		"an end without a size": {3, [][]byte{piece("abc"), appendFrame(nil, []byte{endTag})}, "unknown tag"},
-		"an unknown tag":        {3, [][]byte{appendFrame(nil, []byte{7})}, "unknown tag 7"},
+		"complete":                 {6, [][]byte{piece("abc"), alive, piece("def"), end(6)}, ""},
+		"unknown size":             {-1, [][]byte{piece("abc"), piece("def"), end(6)}, ""},
+		"empty":                    {0, [][]byte{end(0)}, ""},
+		"with an empty piece":      {3, [][]byte{piece(""), piece("abc"), end(3)}, ""},
+		"cut":                      {6, [][]byte{piece("abc")}, "unexpected EOF"},
+		"a piece is missing":       {-1, [][]byte{piece("abc"), end(6)}, "6 bytes ended after 3"},
+		"shorter than announced":   {6, [][]byte{piece("abc"), end(3)}, "but it has 3"},
+		"longer than announced":    {3, [][]byte{piece("abc"), piece("d"), end(4)}, "larger than the announced"},
+		"end frame without a size": {3, [][]byte{piece("abc"), appendFrame(nil, []byte{endTag})}, "unknown tag"},
+		"an unknown tag":           {3, [][]byte{appendFrame(nil, []byte{7})}, "unknown tag 7"},
 	} {
 		body := &bodyReader{frames: &frameReader{src: bytes.NewReader(bytes.Join(test.stream, nil)), max: 1 << 10}, size: test.size}
 		switch _, err := io.ReadAll(body); {
 		case test.want == "" && err != nil, test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)):
-			t.Errorf("%s: reading the body returned %v, want %q (empty: no error)", name, err, test.want)
+			t.Errorf("%s: reading the body returned %v, want an error containing %q (or nil if that is empty)",
+				name, err, test.want)
 		}
 	}
 }
@@ -143,7 +145,7 @@ func TestCodec_ReaderLetsGoOfTheBufferOfALargeFrame(t *testing.T) {
 		}
 	}
 	if len(frames.buf) > keepBuffer {
-		t.Errorf("it keeps %d bytes", len(frames.buf))
+		t.Errorf("the reader retains a buffer of %d bytes, want at most %d", len(frames.buf), keepBuffer)
 	}
 }
 
@@ -157,7 +159,7 @@ func within(t *testing.T, ceiling uint64, fn func()) {
 	fn()
 	runtime.ReadMemStats(&after)
 	if got := after.TotalAlloc - before.TotalAlloc; got > ceiling {
-		t.Fatalf("allocated %d bytes, the ceiling is %d", got, ceiling)
+		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
 	}
 }
 
@@ -183,10 +185,10 @@ func FuzzHello(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		within(t, noise, func() {
 			if h, err := readHello(bytes.NewReader(data)); err == nil && !bytes.HasPrefix(data, h.append(nil)) {
-				t.Fatal("a hello that encodes differently")
+				t.Fatal("readHello() accepted a hello that re-encodes to different bytes")
 			}
 			if a, err := readAnswer(bytes.NewReader(data)); err == nil && len(a.text) > 3*maxText {
-				t.Fatal("a text beyond the limit")
+				t.Fatal("readHelloReply() returned a text that exceeds the length limit")
 			}
 		})
 	})
@@ -206,7 +208,7 @@ func FuzzFrames(f *testing.F) {
 					break
 				}
 				if !bytes.HasPrefix(data[seen:], appendFrame(nil, frame)) {
-					t.Fatal("a frame that is not in the data")
+					t.Fatal("next() returned a frame that does not match the input")
 				}
 				if seen += frameHeader + len(frame); len(frame) > 64<<10 {
 					break // the check above copies the frame, which counts as an allocation
@@ -225,11 +227,12 @@ func FuzzSnapshotBody(f *testing.F) {
 			body := &bodyReader{frames: &frameReader{src: bytes.NewReader(data), max: 1 + bodyPiece}, size: max(size, -1)}
 			n, err := io.Copy(io.Discard, body)
 			if err == nil && size >= 0 && n != size {
-				t.Fatalf("%d bytes of %d taken for complete", n, size)
+				t.Fatalf("a body of %d bytes was reported as complete, but the announced size was %d", n, size)
 			}
 			if _, again := body.Read(make([]byte, 1)); (err == nil && again != io.EOF) ||
 				(err != nil && !errors.Is(again, err)) {
-				t.Fatalf("first %v, then %v", err, again)
+				t.Fatalf("reading the body ended with %v, but the next Read returned %v; want "+
+					"the same outcome", err, again)
 			}
 		})
 	})

@@ -81,7 +81,7 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 	}
 	b := h.append(nil)
 	if _, err := c.Write(append(b, c.proof.tag(b)...)); err != nil {
-		return answer{}, fmt.Errorf("%s: hello: %w", addr, err)
+		return answer{}, fmt.Errorf("%s: sending the hello: %w", addr, err)
 	}
 	var received bytes.Buffer
 	a, err := readAnswer(io.TeeReader(c, &received))
@@ -101,12 +101,13 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 		}
 		return answer{}, refused
 	case a.version < h.lowest || a.version > h.highest:
-		return answer{}, fmt.Errorf("%s: chose version %d of the peer protocol, versions %d to %d were offered",
+		return answer{}, fmt.Errorf("%s: remote node chose peer protocol version %d, but only versions %d "+
+			"to %d were offered",
 			addr, a.version, h.lowest, h.highest)
 	case !to.IsZero() && a.node != to:
-		return answer{}, fmt.Errorf("%s: node %s answered, not node %s", addr, a.node, to)
+		return answer{}, fmt.Errorf("%s: the reply came from node %s, not node %s", addr, a.node, to)
 	case !h.cluster.IsZero() && a.cluster != h.cluster:
-		return answer{}, fmt.Errorf("%s: a node of another cluster answered", addr)
+		return answer{}, fmt.Errorf("%s: the reply came from a node in another cluster", addr)
 	}
 	return a, c.introduce(h, a.node)
 }
@@ -127,10 +128,10 @@ func (c *conn) noAnswer(addr string, err error) error {
 	}
 	hint := ""
 	if !overTLS && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, errNotProved) {
-		hint = " (if its peer port uses TLS, this node must use it too; " +
-			"a development build from before the first release does not answer either)"
+		hint = " (if its peer port uses TLS, this node must use TLS too; development builds from before " +
+			"the first release also do not reply)"
 	}
-	return fmt.Errorf("%s: no answer to the hello%s: %w", addr, hint, err)
+	return fmt.Errorf("%s: no reply to the hello%s: %w", addr, hint, err)
 }
 
 // probeProtocol tries to identify a server that did not reply to the hello. Text protocols such as
@@ -157,12 +158,13 @@ func (c *conn) probeProtocol(err error) error {
 func tlsAdvice(addr string, err error) error {
 	if errors.As(err, new(tls.RecordHeaderError)) {
 		return fmt.Errorf(
-			"the peer port of %s does not use TLS, but this node does: use the same peer TLS settings on all nodes: %w",
+			"the peer port at %s does not use TLS, but this node does; use the same peer TLS settings "+
+				"on all nodes: %w",
 			addr, err)
 	}
 	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
-		return fmt.Errorf("%s: no answer to the TLS handshake: %w", addr, err)
+		return fmt.Errorf("%s: no response to the TLS handshake: %w", addr, err)
 	}
-	return fmt.Errorf("%s: TLS: %w (the certificates of all nodes must be signed by the CA that all nodes have)",
+	return fmt.Errorf("%s: TLS: %w (every node's certificate must be signed by a CA that all nodes trust)",
 		addr, err)
 }

@@ -39,7 +39,7 @@ var refusalNames = map[RefusalCode]string{
 }
 
 func (c RefusalCode) String() string {
-	return cmp.Or(refusalNames[c], fmt.Sprintf("refusal %d", uint16(c)))
+	return cmp.Or(refusalNames[c], fmt.Sprintf("rejection %d", uint16(c)))
 }
 
 // RejectedError reports that the remote node rejected the connection during the handshake.
@@ -50,7 +50,7 @@ type RefusedError struct {
 }
 
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("%s refused (%s): %s", e.Addr, e.Code, e.Text)
+	return fmt.Sprintf("%s rejected the connection (%s): %s", e.Addr, e.Code, e.Text)
 }
 
 // NotAPeerError reports that the server at an address speaks some other protocol, and is therefore
@@ -60,7 +60,7 @@ type NotAPeerError struct {
 	Text string // a guess at what kind of server it is
 }
 
-func (e *NotAPeerError) Error() string { return e.Addr + " is no node's peer port: " + e.Text }
+func (e *NotAPeerError) Error() string { return e.Addr + " is not a node's peer port: " + e.Text }
 
 // RemoteError is an error returned by the remote node's Handler.
 type RemoteError struct {

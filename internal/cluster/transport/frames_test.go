@@ -30,14 +30,15 @@ func TestFrames_ArriveInOrderAndWhole(t *testing.T) {
 		defer mu.Unlock()
 		n := binary.LittleEndian.Uint64(frame)
 		if from != a.id || n != next || len(frame) != 8+int(n%1000) || bytes.ContainsFunc(frame[8:], func(r rune) bool { return r != 'x' }) {
-			wrong = fmt.Sprintf("frame %d of %d bytes where %d was expected", n, len(frame), next)
+			wrong = fmt.Sprintf("received frame %d with %d bytes, want frame %d with its original contents",
+				n, len(frame), next)
 		}
 		next = n + 1
 	})
 	filler := []byte(strings.Repeat("x", 1000))
 	for i := range uint64(frames) {
 		header := binary.LittleEndian.AppendUint64(nil, i)
-		suite.Eventually(t, "room in the queue", func() bool { return a.SendParts(z.id, header, filler[:i%1000]) })
+		suite.Eventually(t, "space in the queue", func() bool { return a.SendParts(z.id, header, filler[:i%1000]) })
 	}
 	suite.Eventually(t, "the last frame", func() bool { mu.Lock(); defer mu.Unlock(); return next == frames || wrong != "" })
 	if wrong != "" {
@@ -47,7 +48,8 @@ func TestFrames_ArriveInOrderAndWhole(t *testing.T) {
 	s := a.peerStats(z.id)
 	r := z.peerStats(a.id)
 	if !s.Connected || s.QueueBytes != 0 || r.ReceivedFrames != frames || !r.Incoming {
-		t.Errorf("sender %+v, receiver %+v", s, r)
+		t.Errorf("sender stats = %+v, receiver stats = %+v; want a live connection, an empty queue and all "+
+			"frames received", s, r)
 	}
 }
 
@@ -59,19 +61,19 @@ func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 	data := bytes.Repeat([]byte("x"), 3<<20)
 	a.Send(z.id, []byte("before"))
 	if !a.SendLarge(z.id, []byte("head "), data) {
-		t.Fatal("refused")
+		t.Fatal("SendLarge() = false, want true")
 	}
 	q := &a.knownPeer(z.id).queue
 	q.mu.Lock()
 	n := q.inUse
 	q.mu.Unlock()
 	if n > len(data)/chunkSize/4 { // the small frames may still occupy a few buffers
-		t.Errorf("%d buffers of %d bytes are used", n, chunkSize)
+		t.Errorf("the queue uses %d buffers of %d bytes, so the large frame was copied", n, chunkSize)
 	}
 	a.Send(z.id, []byte("behind"))
 	z.waitFor(t, "1: behind", 1)
 	if z.count("1: before") != 1 || z.count("1: head "+string(data)) != 1 {
-		t.Error("a frame is missing or was changed")
+		t.Error("the large frame or the frame before it did not arrive intact exactly once")
 	}
 }
 
@@ -87,13 +89,13 @@ func TestFrames_FrameOfTheLargestSizeArrivesAndALargerOneIsNotSent(t *testing.T)
 		want[i] = byte(i * 31)
 	}
 	if !a.Send(z.id, want) {
-		t.Fatal("an empty queue did not take a frame of the largest size")
+		t.Fatal("Send() of a maximum-size frame to an empty queue = false, want true")
 	}
 	if a.Send(z.id, append(want, 0)) || a.Send(z.id, nil) {
-		t.Error("a frame that is too large or empty was taken")
+		t.Error("Send() of an oversized or empty frame = true, want false")
 	}
 	if !bytes.Equal(<-got, want) {
-		t.Error("it arrived changed")
+		t.Error("the received frame differs from the frame that was sent")
 	}
 }
 
@@ -112,22 +114,22 @@ func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 		return !a.Send(z.id, frame) && a.peerStats(z.id).Connected
 	})
 	if s := a.peerStats(z.id); s.Dropped == 0 || s.QueueBytes > 1<<20 {
-		t.Errorf("the peer's statistics are %+v, want dropped frames and at most 1 MiB in the queue", s)
+		t.Errorf("peer stats = %+v, want dropped frames and at most 1 MiB queued", s)
 	}
 	close(release)
-	suite.Eventually(t, "room again", func() bool { return a.Send(z.id, frame) })
+	suite.Eventually(t, "space in the queue", func() bool { return a.Send(z.id, frame) })
 }
 
 func TestFrames_NothingIsTakenForNodesWithoutAnAddress(t *testing.T) {
 	a := startNode(t, newBook(), 1)
 	if a.Send(nodeID(9), []byte("x")) || a.Send(a.id, []byte("x")) {
-		t.Error("frames for an unknown node, or for the node itself, were taken")
+		t.Error("Send() to an unknown node or to the local node = true, want false")
 	}
 	if err := a.SendSnapshot(t.Context(), nodeID(9), nil, 0, strings.NewReader(""), nil); err == nil || !strings.Contains(err.Error(), "address of this node is unknown") {
-		t.Errorf("snapshot: %v", err)
+		t.Errorf("SendSnapshot() to an unknown node = %v, want ErrUnknownNode", err)
 	}
 	if _, err := a.CallNode(t.Context(), nodeID(9), 1, nil); err == nil || !strings.Contains(err.Error(), "address of this node is unknown") {
-		t.Errorf("call: %v", err)
+		t.Errorf("CallNode() to an unknown node = %v, want ErrUnknownNode", err)
 	}
 }
 
@@ -137,7 +139,7 @@ func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	z := startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "before")
 	z.Close()
-	suite.Eventually(t, "the loss to be noticed", func() bool { return !a.peerStats(z.id).Connected })
+	suite.Eventually(t, "the disconnect to be detected", func() bool { return !a.peerStats(z.id).Connected })
 	again := startNode(t, b, 2, withBoot(2)) // listens on a different port
 	sendUntilHeard(t, a, again, "after")
 	sendUntilHeard(t, again, a, "back")
@@ -182,10 +184,10 @@ func TestFrames_UpAndDownAlternate(t *testing.T) {
 		switch is := strings.Contains(line, "up"); {
 		case strings.Contains(line, ":"):
 			if !up {
-				t.Fatalf("a frame between down and up:\n%s", z.all())
+				t.Fatalf("a frame was delivered while the peer was down; events:\n%s", z.all())
 			}
 		case is == up:
-			t.Fatalf("twice the same:\n%s", z.all())
+			t.Fatalf("PeerUp and PeerDown did not alternate; events:\n%s", z.all())
 		default:
 			up = is
 		}
@@ -200,11 +202,11 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 	z := startNode(t, b, 2, quick)
 	c := dialRaw(t, z.Addr())
 	if a := shake(t, c, validHello(z, purposeFrames)); a.code != 0 {
-		t.Fatal(a.text)
+		t.Fatalf("the hello was rejected: %s", a.text)
 	}
 	z.waitFor(t, "ee down", 1)
 	if _, err := io.Copy(io.Discard, c); err != nil {
-		t.Errorf("the connection was not closed in order: %v", err)
+		t.Errorf("reading from the idle connection returned %v, want a clean close", err)
 	}
 
 	// Dialing side: the peer accepts the hello and then goes silent.
@@ -231,7 +233,7 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 	})
 	b.set(nodeID(3), mute.Addr().String())
 	z.Send(nodeID(3), []byte("anybody there?"))
-	suite.Eventually(t, "the silence to be noticed", func() bool { return strings.Contains(z.peerStats(nodeID(3)).LastError, "timeout") })
+	suite.Eventually(t, "the idle timeout", func() bool { return strings.Contains(z.peerStats(nodeID(3)).LastError, "timeout") })
 	z.Close()
 	mute.Close()
 	conns.Wait()
@@ -246,7 +248,7 @@ func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 	before := z.peerStats(a.id).ReceivedBytes
 	suite.Eventually(t, "keepalives", func() bool { return z.peerStats(a.id).ReceivedBytes > before+20*frameHeader })
 	if z.count("1 down") != 0 || !a.peerStats(z.id).Connected {
-		t.Errorf("events:\n%s", z.all())
+		t.Errorf("the idle connection was closed, want it to stay up; events:\n%s", z.all())
 	}
 }
 
@@ -264,7 +266,7 @@ func TestFrames_PeerWithoutAnAddressGetsNoneUntilItHasOneAgain(t *testing.T) {
 	a.Transport.mu.Unlock()
 	a.waitFor(t, "2 down", 1)
 	z.waitFor(t, "1 down", 1)
-	suite.Eventually(t, "no more frames to be taken", func() bool { return !a.Send(z.id, []byte("x")) })
+	suite.Eventually(t, "Send to return false", func() bool { return !a.Send(z.id, []byte("x")) })
 	b.set(z.id, z.Addr())
 	sendUntilHeard(t, a, z, "back")
 }
@@ -283,7 +285,7 @@ func TestFrames_LostFramesAreReported(t *testing.T) {
 	b.set(nodeID(2), unusedAddr(t))
 	a.Send(nodeID(2), []byte("x"))
 	if got := <-lost; got != nodeID(2) {
-		t.Errorf("lost for %v", got)
+		t.Errorf("Lost was called for node %v, want %v", got, nodeID(2))
 	}
 }
 
@@ -307,16 +309,16 @@ func TestClose_EndsEverythingWithErrClosed(t *testing.T) {
 	a.Close()
 	z.Close()
 	if err := <-called; err != ErrClosed {
-		t.Errorf("the call under way: %v", err)
+		t.Errorf("CallNode() interrupted by Close = %v, want ErrClosed", err)
 	}
 	if a.Send(z.id, []byte("x")) {
-		t.Error("a closed transport takes frames")
+		t.Error("Send() after Close = true, want false")
 	}
 	if _, err := a.CallNode(t.Context(), z.id, 1, nil); err != ErrClosed {
-		t.Errorf("a call on a closed transport: %v", err)
+		t.Errorf("CallNode() after Close = %v, want ErrClosed", err)
 	}
 	if err := a.Close(); err != nil {
-		t.Errorf("closing twice: %v", err)
+		t.Errorf("second Close() = %v, want nil", err)
 	}
 }
 
@@ -340,6 +342,6 @@ func TestFrames_OfAnEndedEpochAreNotSent(t *testing.T) {
 	close(queued)
 	sendUntilHeard(t, a, z, "new")
 	if z.count("1: old") > 0 {
-		t.Error("the frame of the ended epoch has arrived")
+		t.Error("a frame from the ended epoch was delivered, want it discarded")
 	}
 }

@@ -32,33 +32,36 @@ func TestHandshake_EveryRefusalSendsItsReason(t *testing.T) {
 		text   string
 	}{
 		"a version from the future": {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 },
-			WrongVersion, "upgrade this node first"},
-		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 1, 2 }, WrongVersion, "this cluster needs 3: start this node with a newer release"},
-		"no node id":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node id"},
+			WrongVersion, "upgrade the older node first"},
+		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 1, 2 }, WrongVersion, "requires version 3; upgrade the connecting node"},
+		"no node ID":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node ID"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
-		"frames to whom it concerns":   {func(h *hello) { h.to = ring.NodeID{} }, BadRequest, "expected"},
-		"another cluster":              {func(h *hello) { h.cluster = ring.NodeID{0xc2} }, WrongCluster, "cluster c1000000…, you to c2000000…"},
-		"another node at this address": {func(h *hello) { h.to = nodeID(3) }, WrongNode, nodeID(2).String() + " lives at this address"},
+		"frames without a receiver ID": {func(h *hello) { h.to = ring.NodeID{} }, BadRequest, "expected"},
+		"another cluster": {func(h *hello) { h.cluster = ring.NodeID{0xc2} }, WrongCluster,
+			"cluster c1000000…, but the connecting node belongs to c2000000…"},
+		"another node at this address": {func(h *hello) { h.to = nodeID(3) }, WrongNode, nodeID(2).String() + ", not node "},
 		"itself":                       {func(h *hello) { h.from, h.boot = nodeID(2), 7 }, OwnAddress, "own address"},
-		"a copy of itself":             {func(h *hello) { h.from, h.boot = nodeID(2), 8 }, CopyRunning, "copy of its data directory"},
+		"a copy of itself":             {func(h *hello) { h.from, h.boot = nodeID(2), 8 }, CopyRunning, "copy of the other's data directory"},
 		"a removed member":             {func(h *hello) { h.from = nodeID(0xbb) }, NotAdmitted, "was removed from the cluster"},
-		"a stranger's frames":          {func(h *hello) { h.cluster = ring.NodeID{} }, BadRequest, "without the id"},
+		"a stranger's frames": {func(h *hello) { h.cluster = ring.NodeID{} }, BadRequest,
+			"without a cluster ID"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := validHello(z, purposeFrames)
 			test.change(&h)
 			c := dialRaw(t, z.Addr())
 			if a := shake(t, c, h); a.code != test.code || !strings.Contains(a.text, test.text) || !a.node.IsZero() {
-				t.Errorf("got %v: %q from %v", a.code, a.text, a.node)
+				t.Errorf("reply = %v, %q from node %v; want %v, a text containing %q and no node ID",
+					a.code, a.text, a.node, test.code, test.text)
 			}
 			if _, err := c.Read(make([]byte, 1)); err != io.EOF {
-				t.Errorf("the connection stays: %v", err)
+				t.Errorf("Read() after the rejection returned %v, want io.EOF", err)
 			}
-			suite.Eventually(t, "a line in the log", func() bool { return strings.Contains(z.logs.String(), fmt.Sprintf("reason=%q", test.code)) })
+			suite.Eventually(t, "the rejection to be logged", func() bool { return strings.Contains(z.logs.String(), fmt.Sprintf("reason=%q", test.code)) })
 		})
 	}
 	if z.all() != "" {
-		t.Errorf("the handler has heard of them:\n%s", z.all())
+		t.Errorf("the Handler was called for rejected connections:\n%s", z.all())
 	}
 }
 
@@ -77,16 +80,16 @@ func TestHandshake_AddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
 	b.set(nodeID(2), other.Addr())
 	a.Send(nodeID(2), []byte("for node 2 only"))
 	if err := <-refused; err.Code != WrongNode || err.Addr != other.Addr() {
-		t.Errorf("refused with %v", err)
+		t.Errorf("rejection = %v, want WrongNode from %s", err, other.Addr())
 	}
-	suite.Eventually(t, "the error in the statistics", func() bool { return strings.Contains(a.peerStats(nodeID(2)).LastError, "lives at this address") })
+	suite.Eventually(t, "the error in the statistics", func() bool { return strings.Contains(a.peerStats(nodeID(2)).LastError, "this address belongs to node") })
 	z := startNode(t, b, 2) // also corrects node 2's entry in the address book
 	sendUntilHeard(t, a, z, "found")
 	if s := a.peerStats(z.id); s.LastError != "" || !s.Connected {
-		t.Errorf("the peer's statistics are %+v, want a connection and no error", s)
+		t.Errorf("peer stats = %+v, want a connection and no error", s)
 	}
 	if other.count("1: for node 2 only") != 0 {
-		t.Error("the wrong node got the frame")
+		t.Error("a frame for node 2 was delivered to node 3")
 	}
 }
 
@@ -94,7 +97,7 @@ func TestHandshake_NodeWithoutAClusterTakesOnlyCallsOfNonMembers(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, func(o *Options) { o.Cluster = ring.NodeID{} })
 	if a := shake(t, dialRaw(t, z.Addr()), validHello(z, purposeFrames)); a.code != WrongCluster || !strings.Contains(a.text, "does not belong to a cluster yet") {
-		t.Errorf("the answer is %v (%q), want WrongCluster because the node has no cluster yet", a.code, a.text)
+		t.Errorf("reply = %v (%q), want WrongCluster because the node has no cluster yet", a.code, a.text)
 	}
 }
 
@@ -109,7 +112,7 @@ func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 			"not node " + nodeID(3).String()},
 		"another cluster": {answer{version: clusterversion.Oldest, node: nodeID(3), cluster: ring.NodeID{1}},
 			"another cluster"},
-		"a version not wanted": {answer{version: 99, node: nodeID(3), cluster: testCluster}, "version 99"},
+		"a version that was not offered": {answer{version: 99, node: nodeID(3), cluster: testCluster}, "version 99"},
 	} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -128,7 +131,7 @@ func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 		}()
 		b.set(nodeID(3), l.Addr().String())
 		if _, err := a.CallNode(t.Context(), nodeID(3), 1, nil); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: CallNode() = %v, want an error with %q", name, err, test.want)
+			t.Errorf("%s: CallNode() = %v, want an error containing %q", name, err, test.want)
 		}
 		l.Close()
 		<-done
@@ -142,19 +145,19 @@ func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
 	second := dialRaw(t, z.Addr())
 	for _, c := range []net.Conn{first, second} {
 		if a := shake(t, c, validHello(z, purposeFrames)); a.code != 0 {
-			t.Fatal(a.text)
+			t.Fatalf("the hello was rejected: %s", a.text)
 		}
 	}
 	if _, err := io.Copy(io.Discard, first); err != nil && !strings.Contains(err.Error(), "reset") {
-		t.Errorf("the first connection: %v", err)
+		t.Errorf("reading from the first connection returned %v, want it to be closed", err)
 	}
 	second.Write(appendFrame(nil, []byte("hello")))
 	z.waitFor(t, "ee: hello", 1)
 	if got, want := z.all(), "ee up 9\nee down\nee up 9\nee: hello"; got != want {
-		t.Errorf("the handler heard\n%s\ninstead of\n%s", got, want)
+		t.Errorf("Handler events:\n%s\nwant:\n%s", got, want)
 	}
 	if a := shake(t, dialRaw(t, z.Addr()), validHello(z, purposeCall)); a.code != 0 {
-		t.Errorf("a call by the same process: %s", a.text)
+		t.Errorf("a call from the same process was rejected: %s", a.text)
 	}
 }
 
@@ -176,19 +179,20 @@ func TestHandshake_NewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
 	second := dialRaw(t, z.Addr())
 	second.Write(validHello(z, purposeFrames).bytes())
 	if _, err := io.Copy(io.Discard, first); err != nil && !strings.Contains(err.Error(), "reset") {
-		t.Errorf("the first stream is not closed: %v", err)
+		t.Errorf("reading from the first connection returned %v, want it to be closed", err)
 	}
 	second.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	if a, err := readAnswer(second); err == nil {
-		t.Errorf("the second is welcome while the handler is busy with the first: %+v", a)
+		t.Errorf("the second connection got the reply %+v while the Handler was still busy with the first, "+
+			"want no reply yet", a)
 	}
 	if got, want := z.all(), "ee up 9"; got != want {
-		t.Errorf("the handler has heard %s", got)
+		t.Errorf("Handler events = %q, want %q", got, want)
 	}
 	close(release)
 	z.waitFor(t, "ee up 9", 2)
 	if got, want := z.all(), "ee up 9\nee down\nee up 9"; !strings.HasPrefix(got, want) {
-		t.Errorf("the handler has heard %s", got)
+		t.Errorf("Handler events = %q, want prefix %q", got, want)
 	}
 }
 
@@ -202,7 +206,7 @@ func TestHandshake_OfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
 		h := validHello(z, purposeFrames)
 		h.boot = boot
 		if a := shake(t, c, h); a.code != 0 {
-			t.Fatal(a.text)
+			t.Fatalf("the hello was rejected: %s", a.text)
 		}
 		if proof != "" {
 			c.Write(appendFrame(nil, []byte(proof)))
@@ -213,22 +217,22 @@ func TestHandshake_OfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
 	older := join(1, "older")
 	newer := join(2, "newer")
 	if _, err := io.Copy(io.Discard, older); err != nil && !strings.Contains(err.Error(), "reset") {
-		t.Errorf("the older process's connection stays: %v", err)
+		t.Errorf("reading from the older process's connection returned %v, want it to be closed", err)
 	}
-	if !strings.Contains(z.logs.String(), "another process with its node id") {
-		t.Errorf("not in the log:\n%s", z.logs)
+	if !strings.Contains(z.logs.String(), "another process with its node ID") {
+		t.Errorf("the log does not mention the replaced process:\n%s", z.logs)
 	}
 	for _, what := range []purpose{purposeFrames, purposeSnapshot, purposeCall} {
 		h := validHello(z, what)
 		h.boot = 1
 		if a := shake(t, dialRaw(t, z.Addr()), h); a.code != DuplicateID || !strings.Contains(a.text, "copy of the data directory") {
-			t.Errorf("the older process comes back for a %v: %v %q", what, a.code, a.text)
+			t.Errorf("reconnect by the older process for %v: reply = %v %q, want DuplicateID", what, a.code, a.text)
 		}
 	}
 	newer.Write(appendFrame(nil, []byte("still here")))
 	z.waitFor(t, "ee: still here", 1)
-	if suite.Eventually(t, "a loud line in the log", func() bool { return strings.Contains(z.logs.String(), "level=ERROR") }); !strings.Contains(z.logs.String(), "duplicate node id") {
-		t.Errorf("not in the log:\n%s", z.logs)
+	if suite.Eventually(t, "an error in the log", func() bool { return strings.Contains(z.logs.String(), "level=ERROR") }); !strings.Contains(z.logs.String(), "duplicate node id") {
+		t.Errorf("the log does not mention the duplicate node ID:\n%s", z.logs)
 	}
 }
 
@@ -249,7 +253,7 @@ func TestHandshake_HelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *
 	z.waitFor(t, "ee down", 2)
 	again := dialRaw(t, z.Addr())
 	if a := shake(t, again, hello(2)); a.code != 0 {
-		t.Fatalf("the living process is locked out: %s", a.text)
+		t.Fatalf("the live process was rejected: %s", a.text)
 	}
 }
 
@@ -268,13 +272,13 @@ func TestHandshake_ProcessThatIsReplacedAfterItsHelloDoesNotLockTheNewerOut(t *t
 	older.Write(appendFrame(nil, []byte("older")))
 	z.waitFor(t, "ee down", 1)
 	if z.count("ee: older") != 0 {
-		t.Error("a frame of the replaced process was delivered")
+		t.Error("a frame from the replaced process was delivered")
 	}
 	if a := shake(t, dialRaw(t, z.Addr()), hello(2)); a.code != 0 {
-		t.Errorf("the newer process is locked out: %s", a.text)
+		t.Errorf("the newer process was rejected: %s", a.text)
 	}
 	if a := shake(t, dialRaw(t, z.Addr()), hello(1)); a.code != DuplicateID {
-		t.Errorf("the older process comes back: %v %q", a.code, a.text)
+		t.Errorf("reconnect by the older process: reply = %v %q, want DuplicateID", a.code, a.text)
 	}
 }
 
@@ -285,14 +289,14 @@ func TestHandshake_NodesWithTheSameIDAreNotified(t *testing.T) {
 	sendUntilHeard(t, original, z, "original")
 	copied := startNode(t, b, 1, withBoot(2))
 	sendUntilHeard(t, copied, z, "copy")
-	suite.Eventually(t, "the original to be told", func() bool {
+	suite.Eventually(t, "the original node to be rejected", func() bool {
 		original.Send(z.id, []byte("x"))
 		return strings.Contains(original.peerStats(z.id).LastError, "copy of the data directory")
 	})
 	b.set(nodeID(9), copied.Addr())
 	_, err := original.Call(t.Context(), copied.Addr(), 1, nil)
 	if refused := (*RefusedError)(nil); !errors.As(err, &refused) || refused.Code != CopyRunning {
-		t.Errorf("the two meet: %v", err)
+		t.Errorf("Call() to a node with the same ID = %v, want a CopyRunning rejection", err)
 	}
 }
 
@@ -305,12 +309,12 @@ func TestHandshake_SlowHandshakesBlockNoOtherNode(t *testing.T) {
 		c.Write([]byte(magic)) // never finish the hello
 		slow = append(slow, c)
 	}
-	suite.Eventually(t, "the bound to hold", func() bool { return z.handshaking() == 4 })
+	suite.Eventually(t, "the handshakes to settle at the limit", func() bool { return z.handshaking() == 4 })
 	a := startNode(t, b, 1)
 	sendUntilHeard(t, a, z, "hello")
 	for _, c := range slow[:16] { // the oldest connections must have been closed
 		if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
-			t.Errorf("a slow connection stays: %v", err)
+			t.Errorf("reading from a slow connection returned %v, want it to be closed", err)
 		}
 	}
 }
@@ -329,7 +333,7 @@ func TestHandshake_ThatTakesTooLongIsCutOff(t *testing.T) {
 	c := dialRaw(t, z.Addr()) // completes the handshake for a call, but never sends the request
 	shake(t, c, h)
 	if _, err := io.Copy(io.Discard, c); err != nil {
-		t.Errorf("no request: %v", err)
+		t.Errorf("call without a request: reading returned %v, want the node to close the connection", err)
 	}
 }
 
@@ -346,12 +350,12 @@ func TestHandshake_ConnectionsBeyondTheLimitAreRefusedWithAReason(t *testing.T) 
 	}{{h, 0}, {h, Busy}, {outsider, 0}, {outsider, Busy}, {call, 0}, {call, Busy}} {
 		if a := shake(t, dialRaw(t, z.Addr()), step.h); a.code != step.want ||
 			(a.code == Busy && !strings.Contains(a.text, "limit")) {
-			t.Errorf("step %d: %v %q", i, a.code, a.text)
+			t.Errorf("step %d: reply = %v %q, want %v", i, a.code, a.text, step.want)
 		}
 	}
 	call.from = nodeID(0x77)
 	if a := shake(t, dialRaw(t, z.Addr()), call); a.code != Busy || !strings.Contains(a.text, "knows 1 nodes") {
-		t.Errorf("one node too many: %v %q", a.code, a.text)
+		t.Errorf("hello beyond Limits.Peers: reply = %v %q, want Busy", a.code, a.text)
 	}
 }
 
@@ -361,14 +365,14 @@ func TestHandshake_WhatIsNoNodeIsCutOffAndNamedInTheLog(t *testing.T) {
 	for said, want := range map[string]string{
 		"GET / HTTP/1.1\r\n\r\n":       "HTTP request",
 		"\x16\x03\x01\x02\x00\x01\x00": "speaks TLS",
-		"*1\r\n$4\r\nPING\r\n":         "no node's hello",
+		"*1\r\n$4\r\nPING\r\n":         "not a node's hello",
 		string(damaged):                "checksum",
 	} {
 		z := startNode(t, newBook(), 2)
 		c := dialRaw(t, z.Addr())
 		c.Write([]byte(said))
 		if n, err := io.Copy(io.Discard, c); n != 0 || (err != nil && !strings.Contains(err.Error(), "reset")) {
-			t.Errorf("%q: %d bytes came back, %v", said, n, err)
+			t.Errorf("after sending %q: read %d bytes, %v; want the connection closed without a reply", said, n, err)
 		}
 		suite.Eventually(t, want, func() bool { return strings.Contains(z.logs.String(), want) })
 	}
@@ -385,10 +389,10 @@ func TestHandshake_BadFrameClosesTheConnectionWithALine(t *testing.T) {
 		want  string
 	}{
 		"damaged":  {damaged, "checksum"},
-		"oversize": {[]byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}, "limit is"},
+		"oversize": {[]byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}, "exceeds the limit"},
 		// The length is one byte over the limit, but it is not checked until the rest of the header
 		// arrives.
-		"one above": {le.AppendUint32(nil, 65<<20+1), ""},
+		"partial header": {le.AppendUint32(nil, 65<<20+1), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			z := startNode(t, newBook(), 2)
@@ -402,7 +406,7 @@ func TestHandshake_BadFrameClosesTheConnectionWithALine(t *testing.T) {
 				test.want = "unexpected EOF"
 			}
 			z.waitFor(t, "ee down", 1)
-			suite.Eventually(t, "a line in the log", func() bool { return strings.Contains(z.logs.String(), test.want) })
+			suite.Eventually(t, "the error to be logged", func() bool { return strings.Contains(z.logs.String(), test.want) })
 		})
 	}
 }
@@ -413,7 +417,7 @@ func TestHandshake_FrameThatDripsIsCutOff(t *testing.T) {
 	c := dialRaw(t, z.Addr())
 	shake(t, c, validHello(z, purposeFrames))
 	drip := appendFrame(nil, make([]byte, 1<<20))
-	suite.Eventually(t, "the end", func() bool {
+	suite.Eventually(t, "the connection to be closed", func() bool {
 		c.Write(drip[:1])
 		drip = drip[1:]
 		return z.count("ee down") == 1
@@ -428,10 +432,10 @@ func TestHandshake_NodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
 	sendUntilHeard(t, newer, older, "hello")
 	if a, z := older.Version(newer.id), newer.Version(older.id); a != clusterversion.Oldest ||
 		z != clusterversion.Oldest {
-		t.Errorf("they speak versions %d and %d, want %d", a, z, clusterversion.Oldest)
+		t.Errorf("Version() = %d and %d, want %d on both nodes", a, z, clusterversion.Oldest)
 	}
 	if v := newer.Version(nodeID(9)); v != 0 {
-		t.Errorf("version %d of a node that was never met", v)
+		t.Errorf("Version() of an unknown node = %d, want 0", v)
 	}
 }
 
@@ -452,21 +456,21 @@ func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
 		o.AgreedVersion = func() uint8 { return 10 }
 	})
 	older.Send(newer.id, []byte("hello"))
-	if err := <-refused; err.Code != WrongVersion || !strings.Contains(err.Text, "this cluster needs 10: start this node with a newer release") {
-		t.Errorf("refused with %v", err)
+	if err := <-refused; err.Code != WrongVersion || !strings.Contains(err.Text, "requires version 10; upgrade the connecting node") {
+		t.Errorf("rejection = %v, want WrongVersion with advice to upgrade", err)
 	}
 	newer.Send(older.id, []byte("hello"))
-	suite.Eventually(t, "a refusal of the newer node's hello", func() bool {
-		return strings.Contains(newer.peerStats(older.id).LastError, "upgrade this node first")
+	suite.Eventually(t, "the newer node's hello to be rejected", func() bool {
+		return strings.Contains(newer.peerStats(older.id).LastError, "upgrade the older node first")
 	})
 	if older.all() != "" || newer.all() != "" {
-		t.Errorf("frames went through:\n%s\n%s", older.all(), newer.all())
+		t.Errorf("the Handlers were called despite the version mismatch:\n%s\n%s", older.all(), newer.all())
 	}
 }
 
 func TestHandshake_DevelopmentBuildIsNamedInTheRefusal(t *testing.T) {
 	_, err := readHello(strings.NewReader("VPEER\x09\x0f\x03"))
 	if err == nil || !strings.Contains(err.Error(), "development build") {
-		t.Errorf("refused with %v", err)
+		t.Errorf("readHello() = %v, want an error that mentions a development build", err)
 	}
 }

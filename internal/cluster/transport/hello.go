@@ -63,7 +63,7 @@ func (h *hello) append(b []byte) []byte {
 	return le.AppendUint32(b, crc32.Checksum(b[at:], castagnoli))
 }
 
-var errHello = errors.New("the hello does not match its checksum")
+var errHello = errors.New("the hello has a checksum mismatch")
 
 // notAPeerError is returned on the accepting side when a connection does not start with the magic
 // bytes. Its message uses the bytes that did arrive to guess what connected.
@@ -72,14 +72,15 @@ type notAPeerError struct{ first [len(magic)]byte }
 func (e *notAPeerError) Error() string {
 	switch first := string(e.first[:]); {
 	case first == developmentMagic:
-		return "the other side is a development build from before the first release, " +
-			"which cannot be in a cluster with this one"
+		return "the remote side is a development build from before the first release, and cannot be in a " +
+			"cluster with this node"
 	case e.first[0] == 0x16 && e.first[1] == 3:
-		return "the other side speaks TLS and this node's peer port does not: give both the same peer TLS settings"
+		return "the remote side speaks TLS, but this node's peer port does not; use the same peer TLS " +
+			"settings on both nodes"
 	case strings.HasPrefix(first, "GET ") || strings.HasPrefix(first, "POST ") || strings.HasPrefix(first, "HEAD "):
-		return "an HTTP request came to the peer port, which is for nodes only"
+		return "received an HTTP request on the peer port, which is only for traffic between nodes"
 	}
-	return fmt.Sprintf("bytes that are no node's hello (%q) came to the peer port", e.first[:])
+	return fmt.Sprintf("received data on the peer port that is not a node's hello (%q)", e.first[:])
 }
 
 // readHello reads and decodes a hello.
@@ -149,14 +150,14 @@ func readAnswer(src io.Reader) (answer, error) {
 	}
 	size := int(le.Uint16(b[48:]))
 	if size > maxText {
-		return a, fmt.Errorf("an answer with a text of %d bytes, the limit is %d", size, maxText)
+		return a, fmt.Errorf("handshake reply text of %d bytes exceeds the limit of %d", size, maxText)
 	}
 	text := b[answerSize : answerSize+size]
 	if _, err := io.ReadFull(src, text); err != nil {
 		return a, err
 	}
 	if crc32.Update(crc32.Checksum(b[:answerSize-4], castagnoli), castagnoli, text) != le.Uint32(b[answerSize-4:]) {
-		return a, errors.New("the answer to the hello does not match its checksum")
+		return a, errors.New("the handshake reply has a checksum mismatch")
 	}
 	return answer{
 		version: b[5], code: RefusalCode(le.Uint16(b[6:])),
@@ -167,7 +168,7 @@ func readAnswer(src io.Reader) (answer, error) {
 // badReplyError is returned on the dialing side when the reply does not start with the magic bytes.
 type notAnAnswerError struct{ first [len(magic)]byte }
 
-func (e *notAnAnswerError) Error() string { return "what answers is not a node's peer port" }
+func (e *notAnAnswerError) Error() string { return "the reply did not come from a node's peer port" }
 
 // describe guesses from the first bytes of the reply what kind of server sent it. overTLS indicates
 // whether the connection already uses TLS.
@@ -176,14 +177,14 @@ func (e *notAnAnswerError) describe(overTLS bool) string {
 	isTLSRecord := (first[0] == 0x15 || first[0] == 0x16) && first[1] == 3 // TLS alert or handshake
 	switch {
 	case strings.HasPrefix(first, "HTTP/"):
-		return "HTTP answers there, as at a node's port for metrics; peer ports are 8344 by default"
+		return "it is an HTTP server, such as a node's metrics port; the default peer port is 8344"
 	case first[0] == '-' || first[0] == '+' || first[0] >= 0x80:
-		return "a port for clients answers there, of a node, a router or a Redis server; peer ports are 8344 by default"
+		return "it is the client port of a node, a router or a Redis server; the default peer port is 8344"
 	case isTLSRecord && !overTLS:
-		return "TLS answers there, and this node's peer port does not speak it: is it another port " +
-			"of a node (peer ports are 8344 by default)? If not, give both the same peer TLS settings"
+		return "it uses TLS, but this node's peer port does not; check the port number (the default peer " +
+			"port is 8344), and use the same peer TLS settings on both nodes"
 	}
-	return fmt.Sprintf("something else answers there (%q)", printable(e.first[:]))
+	return fmt.Sprintf("it replied in an unrecognized protocol (%q)", printable(e.first[:]))
 }
 
 // printable makes text from the network safe to log by replacing control characters and invalid

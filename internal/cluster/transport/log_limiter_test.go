@@ -10,11 +10,11 @@ func TestLog_IsNotFilledByWhatComesAgainAndAgain(t *testing.T) {
 	now := time.Unix(0, 0)
 	q := logLimiter{now: func() time.Time { return now }}
 	if !q.allow("a") || q.allow("a") || !q.allow("b") {
-		t.Error("one line of each kind is allowed, and no second one at once")
+		t.Error("allow() must return true for the first message of each kind, and false for an immediate repeat")
 	}
 	now = now.Add(logInterval)
 	if !q.allow("a") {
-		t.Error("after a while it is allowed again")
+		t.Error("allow() after logInterval = false, want true")
 	}
 	lines := 0
 	for i := range 10 * maxLogKinds {
@@ -23,10 +23,11 @@ func TestLog_IsNotFilledByWhatComesAgainAndAgain(t *testing.T) {
 		}
 	}
 	if lines > maxLogKinds || len(q.last) > maxLogKinds {
-		t.Errorf("%d lines of as many kinds, %d remembered", lines, len(q.last))
+		t.Errorf("allowed %d messages and tracked %d kinds, want at most %d of each",
+			lines, len(q.last), maxLogKinds)
 	}
 	now = now.Add(logInterval)
 	if !q.allow("yet another kind") {
-		t.Error("the memory of old kinds keeps new ones out")
+		t.Error("allow() for a new kind after the old kinds expired = false, want true")
 	}
 }

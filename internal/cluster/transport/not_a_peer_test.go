@@ -57,11 +57,11 @@ func TestDial_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 		answer func(c net.Conn)
 		want   string
 	}{
-		"a RESP server at once":           {func(c net.Conn) { io.WriteString(c, "-ERR Protocol error: no\r\n"); untilLineEnd(c) }, "a port for clients answers there"},
-		"a RESP server that wants a line": {func(c net.Conn) { untilLineEnd(c); io.WriteString(c, "-NOAUTH Authentication required\r\n") }, "a port for clients answers there"},
-		"an HTTP server":                  {func(c net.Conn) { untilLineEnd(c); io.WriteString(c, "HTTP/1.1 400 Bad Request\r\n") }, "HTTP answers there"},
-		"a TLS server":                    {func(c net.Conn) { c.Write([]byte{0x15, 3, 3, 0, 2, 2, 10}) }, "give both the same peer TLS settings"},
-		"another server":                  {func(c net.Conn) { io.WriteString(c, "SSH-2.0-x\r\n") }, `"SSH-2"`},
+		"a RESP server that replies immediately": {func(c net.Conn) { io.WriteString(c, "-ERR Protocol error: no\r\n"); untilLineEnd(c) }, "it is the client port"},
+		"a RESP server that waits for a line":    {func(c net.Conn) { untilLineEnd(c); io.WriteString(c, "-NOAUTH Authentication required\r\n") }, "it is the client port"},
+		"an HTTP server":                         {func(c net.Conn) { untilLineEnd(c); io.WriteString(c, "HTTP/1.1 400 Bad Request\r\n") }, "it is an HTTP server"},
+		"a TLS server":                           {func(c net.Conn) { c.Write([]byte{0x15, 3, 3, 0, 2, 2, 10}) }, "use the same peer TLS settings"},
+		"another server":                         {func(c net.Conn) { io.WriteString(c, "SSH-2.0-x\r\n") }, `"SSH-2"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			addr := outsider(t, test.answer)
@@ -72,13 +72,13 @@ func TestDial_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 		})
 	}
 	for name, answer := range map[string]func(c net.Conn){
-		"silence":                              func(c net.Conn) { io.Copy(io.Discard, c) },
-		"the end":                              func(c net.Conn) {},
-		"a node with a secret that takes time": func(c net.Conn) { untilLineEnd(c); io.WriteString(c, proofMagic) },
-		"a node that takes time":               func(c net.Conn) { untilLineEnd(c); c.Write((&answer{version: 1, node: nodeID(3)}).append(nil)) },
+		"silence":                   func(c net.Conn) { io.Copy(io.Discard, c) },
+		"an immediate close":        func(c net.Conn) {},
+		"a slow node with a secret": func(c net.Conn) { untilLineEnd(c); io.WriteString(c, proofMagic) },
+		"a slow node":               func(c net.Conn) { untilLineEnd(c); c.Write((&answer{version: 1, node: nodeID(3)}).append(nil)) },
 	} {
 		if _, err := a.Call(t.Context(), outsider(t, answer), 1, nil); err == nil || errors.As(err, new(*NotAPeerError)) {
-			t.Errorf("%s: %v: that may be a node in trouble", name, err)
+			t.Errorf("%s: Call() = %v, want an error other than NotAPeerError", name, err)
 		}
 	}
 }

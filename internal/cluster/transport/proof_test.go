@@ -34,11 +34,11 @@ func TestSecret_NodesWithTheSameSecretTalk(t *testing.T) {
 	sendUntilHeard(t, a, z, "hello")
 	z.calls(echo)
 	if reply, err := a.CallNode(t.Context(), z.id, 1, []byte("question")); err != nil || string(reply) != "question" {
-		t.Errorf("CallNode() = %q, %v, want the echo of the request", reply, err)
+		t.Errorf("CallNode() = %q, %v, want the request echoed back", reply, err)
 	}
 	z.calls(func(context.Context, ring.NodeID, uint8, []byte) ([]byte, error) { return nil, errors.New("no") })
 	if _, err := a.CallNode(t.Context(), z.id, 1, nil); !errors.As(err, new(*RemoteError)) {
-		t.Errorf("the other side's error: %v", err)
+		t.Errorf("CallNode() with a failing Handler = %v, want a RemoteError", err)
 	}
 	z.snapshots(func(_ context.Context, _ ring.NodeID, _ []byte, _ int64, body io.Reader) error {
 		_, err := io.Copy(io.Discard, body)
@@ -51,7 +51,7 @@ func TestSecret_NodesWithTheSameSecretTalk(t *testing.T) {
 
 func TestSecret_WhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
 	for name, test := range map[string]struct{ dials, listens byte }{
-		"another secret": {8, 7}, "no secret": {0, 7}, "a secret where there is none": {7, 0},
+		"different secrets": {8, 7}, "only the listener has a secret": {0, 7}, "only the dialer has a secret": {7, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBook()
@@ -59,7 +59,7 @@ func TestSecret_WhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
 			a := startNode(t, b, 1, withSecret(test.dials), func(o *Options) {
 				o.Refused = func(err *RefusedError) {
 					if err.Code != NotProved {
-						t.Errorf("the node believes a refusal that proves nothing: %v", err)
+						t.Errorf("got the rejection %v from an unauthenticated node, want only WrongSecret", err)
 					}
 				}
 			})
@@ -69,13 +69,13 @@ func TestSecret_WhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
 				func() error { return a.SendSnapshot(t.Context(), z.id, nil, 0, strings.NewReader(""), nil) },
 			} {
 				if err := purpose(); err == nil || !strings.Contains(err.Error(), "--cluster-secret-file") {
-					t.Errorf("it is told %v", err)
+					t.Errorf("got error %v, want one that mentions --cluster-secret-file", err)
 				}
 			}
 			a.Send(z.id, []byte("a frame"))
-			suite.Eventually(t, "the refusal of frames", func() bool { return strings.Contains(a.peerStats(z.id).LastError, "--cluster-secret-file") })
+			suite.Eventually(t, "the connection for frames to be rejected", func() bool { return strings.Contains(a.peerStats(z.id).LastError, "--cluster-secret-file") })
 			if z.all() != "" {
-				t.Errorf("the handler has heard of it:\n%s", z.all())
+				t.Errorf("the Handler was called for an unauthenticated node:\n%s", z.all())
 			}
 		})
 	}
@@ -94,7 +94,7 @@ func TestSecret_ProofCannotBeRepeated(t *testing.T) {
 	again := dialRaw(t, z.Addr())
 	again.Write(tap.sent())
 	again.(*net.TCPConn).CloseWrite()
-	suite.Eventually(t, "the repetition to be refused", func() bool { return strings.Contains(z.logs.String(), errNotProved.Error()) })
+	suite.Eventually(t, "the replay to be rejected", func() bool { return strings.Contains(z.logs.String(), errNotProved.Error()) })
 }
 
 // An attacker between two nodes can disrupt a call, but cannot change its request, even with a
@@ -104,7 +104,7 @@ func TestSecret_CallCannotBeAlteredOnTheWay(t *testing.T) {
 	z := startNode(t, b, 2, withSecret(7))
 	a := startNode(t, b, 1, withSecret(7))
 	z.calls(func(_ context.Context, _ ring.NodeID, _ uint8, body []byte) ([]byte, error) {
-		t.Errorf("the node takes %q", body)
+		t.Errorf("the Handler received the tampered request %q", body)
 		return nil, nil
 	})
 	tap := newTap(t, z.Addr(), func(piece []byte) []byte {
@@ -117,7 +117,7 @@ func TestSecret_CallCannotBeAlteredOnTheWay(t *testing.T) {
 		return appendFrame(nil, request)
 	})
 	if _, err := a.Call(t.Context(), tap.addr, 1, []byte("question")); err == nil {
-		t.Error("the altered call was answered")
+		t.Error("Call() with a tampered request succeeded, want an error")
 	}
 }
 
@@ -175,28 +175,29 @@ func TestSecret_FailuresOfAnAddressDelayIt(t *testing.T) {
 	now := time.Unix(1000, 0)
 	f := failures{now: func() time.Time { return now }}
 	if f.delay("a") != 0 {
-		t.Error("an address without failures waits")
+		t.Errorf("delay() without failures = %v, want 0", f.delay("a"))
 	}
 	f.add("a")
 	f.add("a")
 	if f.delay("a") != 2*failureDelay || f.delay("b") != 0 {
-		t.Errorf("after two failures it waits %v, another one %v", f.delay("a"), f.delay("b"))
+		t.Errorf("delay() = %v after two failures and %v for another host, want %v and 0",
+			f.delay("a"), f.delay("b"), 2*failureDelay)
 	}
 	for range 1000 {
 		f.add("a")
 	}
 	if f.delay("a") != maxFailureDelay {
-		t.Errorf("after many it waits %v", f.delay("a"))
+		t.Errorf("delay() after many failures = %v, want %v", f.delay("a"), maxFailureDelay)
 	}
 	for i := range uint32(2 * maxFailures) {
 		f.add(string(binary.LittleEndian.AppendUint32(nil, i)))
 	}
 	if len(f.byHost) > maxFailures {
-		t.Errorf("%d addresses are remembered", len(f.byHost))
+		t.Errorf("%d addresses are tracked, want at most %d", len(f.byHost), maxFailures)
 	}
 	now = now.Add(failuresExpire)
 	if f.delay("a") != 0 {
-		t.Error("failures are not forgotten")
+		t.Errorf("delay() after the failures expired = %v, want 0", f.delay("a"))
 	}
 }
 
@@ -204,19 +205,19 @@ func TestSecret_IsKeptInAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
 	for i, want := range []bool{true, false} {
 		if created, err := CreateSecret(path); err != nil || created != want {
-			t.Errorf("call %d: %v, %v", i, created, err)
+			t.Errorf("call %d: CreateSecret() = %v, %v, want %v, nil", i, created, err, want)
 		}
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("Stat() of the secret = %v, %v, want the mode 0600", info, err)
+		t.Errorf("Stat() of the secret file = %v, %v, want mode 0600", info, err)
 	}
 	secret, err := ReadSecret(path)
 	if err != nil || len(secret) != SecretBytes {
-		t.Fatalf("%d bytes, %v", len(secret), err)
+		t.Fatalf("ReadSecret() = %d bytes, %v, want %d bytes", len(secret), err, SecretBytes)
 	}
 	const short = "0123456789abcdef"
 	os.WriteFile(path, []byte(short), 0o600)
 	if _, err := ReadSecret(path); err == nil || strings.Contains(err.Error(), short) {
-		t.Errorf("a short secret: %v", err)
+		t.Errorf("ReadSecret() of a short secret = %v, want an error that does not reveal the secret", err)
 	}
 }

@@ -18,7 +18,7 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 		const limit = 3 * chunkSize
 		q := queue{wake: make(chan struct{}, 1)}
 		if got := q.add(1, [][]byte{{1}}); got != queueClosed {
-			t.Fatalf("a closed queue: %v", got)
+			t.Fatalf("add() on a closed queue = %v, want queueClosed", got)
 		}
 		q.start(limit)
 		var want, got []byte // the waiting bytes, and the bytes returned by the last take
@@ -36,22 +36,23 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 				result := q.add(size, [][]byte{part[:cut], nil, part[cut:]})
 				fits := inside <= limit/2 || inside+size+frameHeader <= limit
 				if (result == added) != fits {
-					t.Fatalf("%d bytes with %d in the queue: %v", size, inside, result)
+					t.Fatalf("add() of %d bytes with %d bytes queued = %v, want accepted = %v",
+						size, inside, result, fits)
 				}
 				if result == added {
 					want = appendFrame(want, part)
 					frames++
 					if len(q.wake) == 0 {
-						t.Fatal("nobody is woken")
+						t.Fatal("add() did not wake the sender")
 					}
 				}
 			},
-			"add a large one": func(t *rapid.T) {
+			"add a large frame": func(t *rapid.T) {
 				data := bytes.Repeat([]byte{7}, rapid.IntRange(1, 2*limit).Draw(t, "size"))
 				fits := large+largeTaken+len(data) <= uncopiedFactor*limit
 				if result := q.addLarge([]byte("head"), data[:len(data)/2],
 					data[len(data)/2:]); (result == added) != fits {
-					t.Fatalf("%d bytes: %v", len(data), result)
+					t.Fatalf("addLarge() of %d bytes = %v, want accepted = %v", len(data), result, fits)
 				}
 				if !fits {
 					return
@@ -62,7 +63,7 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 			},
 			"take": func(t *rapid.T) {
 				if taken > 0 {
-					t.Skip("one taker")
+					t.Skip("the previous take is not done yet")
 				}
 				got = got[:0]
 				for _, chunk := range q.take() {
@@ -70,7 +71,7 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 					got = append(append(got, chunk.b...), bytes.Join(chunk.large, nil)...)
 				}
 				if !bytes.Equal(got, want) {
-					t.Fatalf("took %d bytes, %d were added", len(got), len(want))
+					t.Fatalf("take() returned %d bytes that differ from the %d bytes added", len(got), len(want))
 				}
 				taken = len(got)
 				want = nil
@@ -90,7 +91,7 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 				}
 				waiting := q.frames
 				if f, b := q.done(); b != taken || f != frames-waiting {
-					t.Fatalf("%d frames and %d bytes done, of %d and %d", f, b, frames-waiting, taken)
+					t.Fatalf("done() = %d frames, %d bytes, want %d, %d", f, b, frames-waiting, taken)
 				}
 				taken = 0
 				largeTaken = 0
@@ -99,12 +100,13 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 			"trim": func(*rapid.T) { q.trim() },
 			"": func(t *rapid.T) {
 				if q.size() != len(want)+taken {
-					t.Fatalf("size %d, %d wait and %d are taken", q.size(), len(want), taken)
+					t.Fatalf("size() = %d, want the sum of %d waiting and %d taken bytes", q.size(), len(want), taken)
 				}
 				isLarge := func(c chunk) bool { return c.large != nil }
 				reused := slices.DeleteFunc(slices.Concat(q.chunks, q.taken), isLarge)
 				if q.inUse != len(reused) || q.inUse*chunkSize > 2*limit+4*chunkSize+2*frames*chunkSize {
-					t.Fatalf("%d chunks in use, %d wait, %d are taken", q.inUse, len(q.chunks), len(q.taken))
+					t.Fatalf("inUse = %d, which is inconsistent or too high for %d waiting and %d taken chunks",
+						q.inUse, len(q.chunks), len(q.taken))
 				}
 			},
 		})
@@ -116,18 +118,18 @@ func TestQueue_LargeFramesThatAreNotCopiedHaveALimitToo(t *testing.T) {
 	q.start(chunkSize)
 	data := make([]byte, uncopiedFactor*q.limit/2+1)
 	if got := q.addLarge(nil, data); got != added {
-		t.Errorf("the first: %v", got)
+		t.Errorf("first addLarge() = %v, want added", got)
 	}
 	if got := q.addLarge(nil, data); got != queueFull {
-		t.Errorf("the second: %v", got)
+		t.Errorf("second addLarge() = %v, want queueFull", got)
 	}
 	if got := q.add(1, [][]byte{{1}}); got != added {
-		t.Errorf("a small one behind it: %v", got)
+		t.Errorf("add() of a small frame behind a large one = %v, want added", got)
 	}
 	q.take()
 	q.done()
 	if got := q.addLarge(nil, data); got != added {
-		t.Errorf("after the first was sent: %v", got)
+		t.Errorf("addLarge() after the first frame was sent = %v, want added", got)
 	}
 }
 
@@ -141,7 +143,7 @@ func TestQueue_GivesBackTheMemoryOfABurst(t *testing.T) {
 	q.take()
 	q.done()
 	if len(q.free) < 500 {
-		t.Fatalf("%d chunks kept for the next burst", len(q.free))
+		t.Fatalf("%d free chunks after a burst, want at least 500 retained for reuse", len(q.free))
 	}
 	q.trim() // releases nothing, because the burst needed all of the chunks
 	q.add(1, [][]byte{{1}})
@@ -149,6 +151,6 @@ func TestQueue_GivesBackTheMemoryOfABurst(t *testing.T) {
 	q.done()
 	q.trim()
 	if len(q.free) > 1 {
-		t.Errorf("%d chunks kept, one was needed since", len(q.free))
+		t.Errorf("%d free chunks after a quiet period, want at most 1", len(q.free))
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // errReplaced closes the connection of a process that a newer process has replaced. If the old
 // process dials again, it is rejected with DuplicateID.
-var errReplaced = errors.New("a newer process has connected with the same node id")
+var errReplaced = errors.New("a newer process has connected with the same node ID")
 
 // receiveFrames serves a peer's main connection, passing its frames to the Handler until the
 // connection is closed. If the peer already has an incoming connection, receiveFrames first closes
@@ -24,9 +24,9 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	if old != nil {
 		if old.boot != h.boot {
 			t.log.Warn(
-				"a peer has connected while another process with its node id was: "+
-					"the earlier connection is closed. This is normal if the peer was restarted; "+
-					"if it happens again, a copy of its data directory is running",
+				"a peer connected while another process with its node ID was still connected; closing the "+
+					"earlier connection. This is normal after a restart, but if it keeps happening, a node "+
+					"is running on a copy of the peer's data directory",
 				"peer", p.node, "from", c.RemoteAddr(), "earlier", old.c.RemoteAddr())
 		}
 		old.c.abort()

@@ -35,21 +35,21 @@ func (c *conn) awaitReply(from answer) ([]byte, error) {
 		case err == io.EOF:
 			return nil, fmt.Errorf("node %s closed the connection before it replied", from.node)
 		case err != nil:
-			return nil, fmt.Errorf("reply of node %s: %w", from.node, err)
+			return nil, fmt.Errorf("reading the reply from node %s: %w", from.node, err)
 		case len(frame) == 0:
 			continue
 		}
 		if frame, err = c.proof.open(frame); err != nil {
-			return nil, fmt.Errorf("reply of node %s: %w", from.node, err)
+			return nil, fmt.Errorf("authenticating the reply from node %s: %w", from.node, err)
 		}
 		switch {
 		case len(frame) == 0:
-			return nil, errors.New("a reply has no status")
+			return nil, errors.New("the reply has no status byte")
 		case frame[0] == replyOK:
 			return frame[1:], nil
 		case frame[0] == replyError:
 			return nil, &RemoteError{Node: from.node, Text: printable(frame[1:])}
 		}
-		return nil, errors.New("a reply with an unknown status")
+		return nil, errors.New("the reply has an unknown status")
 	}
 }

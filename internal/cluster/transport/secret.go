@@ -41,7 +41,8 @@ func ReadSecret(path string) ([]byte, error) {
 	}
 	secret, err := hex.DecodeString(string(bytes.TrimSpace(text)))
 	if err != nil || len(secret) != SecretBytes { // don't wrap err, which may quote part of the secret
-		return nil, fmt.Errorf("cluster secret %s: not %d hexadecimal digits, such as 'openssl rand -hex %d' prints",
+		return nil, fmt.Errorf("cluster secret %s must contain %d hexadecimal digits; generate one with "+
+			"'openssl rand -hex %d'",
 			path, 2*SecretBytes, SecretBytes)
 	}
 	return secret, nil

@@ -36,7 +36,7 @@ func (t *Transport) SendSnapshot(
 		return err
 	}
 	if len(header) > t.limits.CallBytes {
-		return fmt.Errorf("the header of a snapshot has %d bytes, the limit is %d", len(header), t.limits.CallBytes)
+		return fmt.Errorf("snapshot header of %d bytes exceeds the limit of %d", len(header), t.limits.CallBytes)
 	}
 	c, peer, err := t.open(ctx, addr, to, purposeSnapshot)
 	if err != nil {
@@ -88,12 +88,12 @@ func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int
 		n, err := io.ReadFull(body, piece)
 		end := err == io.EOF || err == io.ErrUnexpectedEOF
 		if err != nil && !end {
-			return true, fmt.Errorf("reading the snapshot that is being sent: %w", err)
+			return true, fmt.Errorf("reading the snapshot to send: %w", err)
 		}
 		sent += int64(n)
 		wrongSize := sent > size || (end && sent < size)
 		if size >= 0 && wrongSize {
-			return true, fmt.Errorf("the snapshot does not have the announced size of %d bytes", size)
+			return true, fmt.Errorf("the snapshot does not match its announced size of %d bytes", size)
 		}
 		if n > 0 {
 			if pace != nil {
@@ -118,7 +118,7 @@ func (t *Transport) receiveSnapshot(c *conn, h hello) error {
 		return err
 	}
 	if len(first) < snapshotHeader {
-		return fmt.Errorf("the first frame of a snapshot has only %d bytes and no header", len(first))
+		return fmt.Errorf("the first frame of the snapshot has only %d bytes, too few for a header", len(first))
 	}
 	size := int64(le.Uint64(first))
 	header := bytes.Clone(first[snapshotHeader:])
@@ -180,18 +180,18 @@ func (b *bodyReader) more() error {
 	case frame[0] == bodyTag:
 		b.got += int64(len(frame) - 1)
 		if b.size >= 0 && b.got > b.size {
-			return fmt.Errorf("a snapshot is larger than the announced %d bytes", b.size)
+			return fmt.Errorf("the snapshot is larger than the announced %d bytes", b.size)
 		}
 		b.rest = frame[1:]
 		return nil
 	case frame[0] == endTag && len(frame) == 1+8:
 		if sent := le.Uint64(frame[1:]); sent != uint64(b.got) {
-			return fmt.Errorf("a snapshot with %d bytes ended after %d", sent, b.got)
+			return fmt.Errorf("a snapshot of %d bytes ended after %d bytes", sent, b.got)
 		}
 		if b.size >= 0 && b.got != b.size {
-			return fmt.Errorf("the announced size of a snapshot is %d bytes, but it has %d", b.size, b.got)
+			return fmt.Errorf("the snapshot's announced size is %d bytes, but it has %d", b.size, b.got)
 		}
 		return io.EOF
 	}
-	return fmt.Errorf("receiving a snapshot: a frame with the unknown tag %d", frame[0])
+	return fmt.Errorf("receiving a snapshot: frame has unknown tag %d", frame[0])
 }

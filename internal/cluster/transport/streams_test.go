@@ -38,7 +38,7 @@ func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
 			t.Errorf("%s: a call of an unknown kind returned %v, want the handler's RemoteError", name, err)
 		}
 	}
-	suite.Eventually(t, "the connections to be gone", func() bool { return z.accepted() == 0 })
+	suite.Eventually(t, "the connections to be closed", func() bool { return z.accepted() == 0 })
 }
 
 func TestCall_NonMemberMayCallAndNothingElse(t *testing.T) {
@@ -52,11 +52,11 @@ func TestCall_NonMemberMayCallAndNothingElse(t *testing.T) {
 		t.Fatalf("Call() by a node without a cluster = %q, %v, want %q", reply, err, "stranger: true")
 	}
 	if _, err := a.Call(t.Context(), z.Addr(), 1, make([]byte, 65<<10)); err == nil {
-		t.Error("a stranger's request of 65 KiB was taken")
+		t.Error("Call() by a non-member with a 65 KiB request succeeded, want an error")
 	}
 	err := a.SendSnapshot(t.Context(), z.id, nil, 0, strings.NewReader(""), nil)
 	if refused := (*RefusedError)(nil); !errors.As(err, &refused) || refused.Code != BadRequest {
-		t.Errorf("a stranger's snapshot: %v", err)
+		t.Errorf("SendSnapshot() by a non-member = %v, want a BadRequest rejection", err)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestCall_EndsWithItsContextOnBothSides(t *testing.T) {
 	for name, test := range map[string]struct {
 		limit time.Duration // the caller's timeout; if 0, the call is canceled instead
 		want  error
-	}{"cancelled": {0, context.Canceled}, "out of time": {50 * time.Millisecond, context.DeadlineExceeded}} {
+	}{"cancelled": {0, context.Canceled}, "timed out": {50 * time.Millisecond, context.DeadlineExceeded}} {
 		ctx, cancel := context.WithCancel(t.Context())
 		if test.limit > 0 {
 			ctx, cancel = context.WithTimeout(t.Context(), test.limit)
@@ -91,7 +91,7 @@ func TestCall_EndsWithItsContextOnBothSides(t *testing.T) {
 			cancel()
 		}
 		if err := <-result; !errors.Is(err, test.want) {
-			t.Errorf("%s: the caller got %v", name, err)
+			t.Errorf("%s: CallNode() = %v, want %v", name, err, test.want)
 		}
 		<-ended
 		cancel()
@@ -132,7 +132,8 @@ func TestSnapshot_ArrivesWhole(t *testing.T) {
 			err := a.SendSnapshot(t.Context(), z.id, []byte("partition 3"), announced, iotest.HalfReader(io.LimitReader(&pattern{}, size)), func(n int) { paced += int64(n) })
 			want, _ := io.ReadAll(io.LimitReader(&pattern{}, size))
 			if err != nil || !bytes.Equal(got, want) || paced != size {
-				t.Errorf("size %d, announced %d: %v, got %d bytes, paced %d", size, announced, err, len(got), paced)
+				t.Errorf("size %d, announced %d: SendSnapshot() = %v with %d bytes received and %d paced, "+
+					"want the whole body intact", size, announced, err, len(got), paced)
 			}
 		}
 	}
@@ -149,7 +150,7 @@ func TestSnapshot_ReceiversErrorEndsASnapshotEarly(t *testing.T) {
 	endless := &pattern{}
 	err := a.SendSnapshot(t.Context(), z.id, nil, -1, endless, nil)
 	if remote := (*RemoteError)(nil); !errors.As(err, &remote) || remote.Text != "the disk is full" {
-		t.Errorf("after %d bytes: %v", endless.at, err)
+		t.Errorf("after %d bytes, SendSnapshot() = %v, want the Handler's RemoteError", endless.at, err)
 	}
 }
 
@@ -176,13 +177,13 @@ func TestSnapshot_ThatBreaksOffIsNeverTakenForComplete(t *testing.T) {
 		"the sender cancels":  {-1, io.MultiReader(io.LimitReader(&pattern{}, 1<<20), cancelReader{cancel}, &pattern{}), context.Canceled.Error()},
 	} {
 		if err := a.SendSnapshot(ctx, z.id, nil, test.size, test.body, nil); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: the sender got %v", name, err)
+			t.Errorf("%s: SendSnapshot() = %v, want an error containing %q", name, err, test.want)
 		}
 		if ctx.Err() != nil {
 			ctx, cancel = context.WithCancel(t.Context())
 		}
 		if err := <-received; err == nil {
-			t.Errorf("%s: the receiver took it for complete", name)
+			t.Errorf("%s: the receiver read the body without an error, want the truncation to be reported", name)
 		}
 	}
 	cancel()
@@ -220,6 +221,6 @@ func TestSnapshot_FramesFlowWhileASnapshotIsUnderWay(t *testing.T) {
 	}
 	close(release)
 	if err := <-result; err != nil || read.Load() != size {
-		t.Errorf("%v after %d bytes", err, read.Load())
+		t.Errorf("SendSnapshot() = %v with %d bytes received, want nil and %d bytes", err, read.Load(), size)
 	}
 }

@@ -112,7 +112,7 @@ func TestTLS_EverythingWorksOverTLS(t *testing.T) {
 	sendUntilHeard(t, z, a, "hello")
 	z.calls(func(_ context.Context, _ ring.NodeID, _ uint8, body []byte) ([]byte, error) { return body, nil })
 	if reply, err := a.CallNode(t.Context(), z.id, 1, []byte("echo")); err != nil || string(reply) != "echo" {
-		t.Errorf("call: %q, %v", reply, err)
+		t.Errorf("CallNode() = %q, %v, want the request echoed back", reply, err)
 	}
 	const size = 3<<20 + 5
 	var got int64
@@ -121,11 +121,11 @@ func TestTLS_EverythingWorksOverTLS(t *testing.T) {
 		return err
 	})
 	if err := a.SendSnapshot(t.Context(), z.id, []byte("h"), size, io.LimitReader(&pattern{}, size), nil); err != nil || got != size {
-		t.Errorf("snapshot: %d bytes, %v", got, err)
+		t.Errorf("snapshot: received %d bytes with error %v, want %d bytes", got, err, size)
 	}
 	z.snapshots(func(context.Context, ring.NodeID, []byte, int64, io.Reader) error { return io.ErrShortBuffer })
 	if err := a.SendSnapshot(t.Context(), z.id, nil, -1, &pattern{}, nil); err == nil || !strings.Contains(err.Error(), "short buffer") {
-		t.Errorf("an early refusal: %v", err)
+		t.Errorf("SendSnapshot() to a Handler that fails early = %v, want the Handler's error", err)
 	}
 }
 
@@ -137,12 +137,12 @@ func TestTLS_NodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
 	halfForeign := foreign
 	halfForeign.ClientCA = ca.issue(t, t.TempDir()).ClientCA // trusts z, but z does not trust it
 	for name, change := range map[string]func(*Options){
-		"foreign":            withTLS(load(t, foreign)),
-		"foreign, trusts us": withTLS(load(t, halfForeign)),
-		"for clients only":   withTLS(load(t, ca.issue(t, t.TempDir(), x509.ExtKeyUsageClientAuth))),
-		"for servers only":   withTLS(load(t, ca.issue(t, t.TempDir(), x509.ExtKeyUsageServerAuth))),
-		"plain":              func(*Options) {},
-		"without certificate": func(o *Options) {
+		"foreign":                    withTLS(load(t, foreign)),
+		"foreign, but trusts our CA": withTLS(load(t, halfForeign)),
+		"client-only certificate":    withTLS(load(t, ca.issue(t, t.TempDir(), x509.ExtKeyUsageClientAuth))),
+		"server-only certificate":    withTLS(load(t, ca.issue(t, t.TempDir(), x509.ExtKeyUsageServerAuth))),
+		"plain":                      func(*Options) {},
+		"no certificate": func(o *Options) {
 			o.TLS = &tls.Config{InsecureSkipVerify: true, ClientAuth: tls.RequireAndVerifyClientCert}
 		},
 	} {
@@ -150,16 +150,16 @@ func TestTLS_NodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
 			a := startNode(t, b, 1, change)
 			if _, err := a.CallNode(t.Context(), z.id, 1, nil); err == nil ||
 				(!strings.Contains(err.Error(), "TLS") && !strings.Contains(err.Error(), "tls")) {
-				t.Errorf("it calls us: %v", err)
+				t.Errorf("CallNode() from the untrusted node = %v, want a TLS error", err)
 			}
 			if _, err := z.CallNode(t.Context(), a.id, 1, nil); err == nil ||
 				(!strings.Contains(err.Error(), "TLS") && !strings.Contains(err.Error(), "tls")) {
-				t.Errorf("we call it: %v", err)
+				t.Errorf("CallNode() to the untrusted node = %v, want a TLS error", err)
 			}
 		})
 	}
 	if z.all() != "" {
-		t.Errorf("the handler has heard of them:\n%s", z.all())
+		t.Errorf("the Handler was called for untrusted nodes:\n%s", z.all())
 	}
 }
 
@@ -182,7 +182,7 @@ func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := a.CallNode(t.Context(), z.id, 1, nil); err == nil {
-		t.Error("the new CA is not used for new connections")
+		t.Error("CallNode() succeeded although only one node has switched to the new CA, want an error")
 	}
 	sendUntilHeard(t, a, z, "the open connection stays")
 	next.issue(t, dirA, bothUsages...)
@@ -191,17 +191,17 @@ func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 	}
 	z.calls(func(context.Context, ring.NodeID, uint8, []byte) ([]byte, error) { return nil, nil })
 	if _, err := a.CallNode(t.Context(), z.id, 1, nil); err != nil {
-		t.Errorf("after both have reloaded: %v", err)
+		t.Errorf("CallNode() after both nodes reloaded = %v, want nil", err)
 	}
 
 	if err := os.WriteFile(filepath.Join(dirA, "ca.pem"), []byte("nothing"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := certsA.Reload(); err == nil || !strings.Contains(err.Error(), "ca.pem") {
-		t.Errorf("a CA file without a certificate: %v", err)
+		t.Errorf("Reload() with no certificate in the CA file = %v, want an error that names ca.pem", err)
 	}
 	if _, err := a.CallNode(t.Context(), z.id, 1, nil); err != nil {
-		t.Errorf("after a reload that failed: %v", err)
+		t.Errorf("CallNode() after a failed reload = %v, want nil", err)
 	}
 }
 
@@ -210,11 +210,11 @@ func TestTLS_WithoutCertificatesOfBothSidesIsNotAccepted(t *testing.T) {
 	files.ClientCA = ""
 	own := load(t, files)
 	if _, err := own.Mutual(); err == nil || !strings.Contains(err.Error(), "CA") {
-		t.Errorf("without a CA: %v", err)
+		t.Errorf("Mutual() without a CA = %v, want an error that mentions the CA", err)
 	}
 	_, err := New(Options{Node: nodeID(1), Boot: 1, Listen: "127.0.0.1:0", Handler: handler{&recorder{}}, Resolve: newBook().resolve, TLS: own.Config()})
 	if err == nil || !strings.Contains(err.Error(), "both sides") {
-		t.Errorf("the configuration of a server: %v", err)
+		t.Errorf("New() with a server-only TLS configuration = %v, want an error that requires mutual TLS", err)
 	}
 }
 
@@ -240,13 +240,13 @@ func TestTLS_ProbeIsNotLogged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		suite.Eventually(t, "the probe is accepted", func() bool { return handshakes() == 1 })
+		suite.Eventually(t, "the probe to be accepted", func() bool { return handshakes() == 1 })
 		probe.(*net.TCPConn).SetLinger(linger)
 		probe.Close()
-		suite.Eventually(t, "the probe has ended", func() bool { return handshakes() == 0 })
+		suite.Eventually(t, "the probe to be closed", func() bool { return handshakes() == 0 })
 	}
 	node.Close()
 	if log := node.logs.String(); strings.Contains(log, "peer port") {
-		t.Errorf("a probe was logged, want silence:\n%s", log)
+		t.Errorf("a probe was logged, want no log message:\n%s", log)
 	}
 }

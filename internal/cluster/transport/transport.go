@@ -160,13 +160,13 @@ type Transport struct {
 // connections.
 func New(options Options) (*Transport, error) {
 	if options.Node.IsZero() || options.Boot == 0 || options.Handler == nil || options.Resolve == nil {
-		return nil, errors.New("transport: Node, Boot, Handler and Resolve must be given")
+		return nil, errors.New("transport: Node, Boot, Handler and Resolve are required")
 	}
 	if c := options.TLS; c != nil && c.ClientAuth != tls.RequireAndVerifyClientCert {
-		return nil, errors.New("transport: peer TLS must require and verify certificates of both sides")
+		return nil, errors.New("transport: peer TLS must require and verify certificates on both sides")
 	}
 	if options.Secret != nil && len(options.Secret) != SecretBytes {
-		return nil, fmt.Errorf("transport: a secret of %d bytes, not %d", len(options.Secret), SecretBytes)
+		return nil, fmt.Errorf("transport: secret has %d bytes, want %d", len(options.Secret), SecretBytes)
 	}
 	t := &Transport{
 		options: options, limits: options.Limits, log: options.Logger,

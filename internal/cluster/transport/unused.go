@@ -15,7 +15,7 @@ import (
 
 // errUnused signals that the connections to a peer are being closed because there is nothing to
 // send. No frames are lost in this case.
-var errUnused = errors.New("there are no frames for this peer")
+var errUnused = errors.New("no frames to send to this peer")
 
 // usage records how many frames have been sent to or dropped for a peer, and when activity was last
 // observed.

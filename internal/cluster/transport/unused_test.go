@@ -23,7 +23,8 @@ func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 		suite.Eventually(t, "both connections to close", func() bool { return !a.peerStats(z.id).Connected && z.accepted() == 0 })
 	}
 	if s := a.peerStats(z.id); lost.Load() > 0 || s.Dropped > 0 || s.LastError != "" {
-		t.Errorf("%d losses were reported: %+v", lost.Load(), s)
+		t.Errorf("Lost was called %d times and peer stats = %+v, want no losses, dropped frames or errors",
+			lost.Load(), s)
 	}
 }
 
@@ -41,7 +42,7 @@ func TestUnused_DeadPeerIsDialledOnlyForAFrame(t *testing.T) {
 	z := startNode(t, b, 2)
 	z.Close()
 	a.Send(z.id, []byte("lost"))
-	suite.Eventually(t, "the attempts to end", func() bool {
+	suite.Eventually(t, "the redialing to stop", func() bool {
 		s := a.peerStats(z.id)
 		return s.Dropped == 1 && time.Since(*lastAttempt.Load()) > 5*a.limits.PauseMax
 	})

@@ -41,7 +41,7 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	a.SendUrgent(z.id, []byte("heart"), []byte("beat"))
 	z.waitFor(t, "heartbeat", 1)
 	if z.count("behind") > 0 {
-		t.Error("the other frames were not held")
+		t.Error("an ordinary frame was delivered while the main connection should have been blocked")
 	}
 	release()
 	z.waitFor(t, "behind", 1)

@@ -16,7 +16,7 @@ const (
 )
 
 // ErrMalformed is returned by Decode and DecodeReply for invalid input.
-var ErrMalformed = errors.New("malformed message of a transaction across partitions")
+var ErrMalformed = errors.New("malformed cross-partition transaction message")
 
 // Append implements Message.
 func (p *Prepare) Append(dst []byte) []byte {

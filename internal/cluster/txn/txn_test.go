@@ -17,11 +17,11 @@ var answer = Answer{Verdict: Repeated, Index: 7, Before: ID{2, 0}, Pending: ID{1
 func TestDecode_ReturnsWhatWasEncoded(t *testing.T) {
 	for _, m := range messages {
 		if got, err := Decode(m.Append(nil)); err != nil || !reflect.DeepEqual(got, m) {
-			t.Errorf("%+v became %+v: %v", m, got, err)
+			t.Errorf("round trip of %+v = %+v, %v, want the original message", m, got, err)
 		}
 	}
 	if got, err := DecodeAnswer(answer.Append(nil)); err != nil || !reflect.DeepEqual(got, answer) {
-		t.Errorf("%+v became %+v: %v", answer, got, err)
+		t.Errorf("round trip of %+v = %+v, %v, want the original reply", answer, got, err)
 	}
 }
 
@@ -32,14 +32,14 @@ func TestDecode_RefusesWhatIsCutOff(t *testing.T) {
 		whole := m.Append(nil)
 		for n := range whole {
 			if got, err := Decode(whole[:n]); err == nil {
-				t.Errorf("%d bytes of %+v are %+v", n, m, got)
+				t.Errorf("Decode() of the first %d bytes of %+v = %+v, want an error", n, m, got)
 			}
 		}
 	}
 	whole := answer.Append(nil)
 	for n := range whole {
 		if got, err := DecodeAnswer(whole[:n]); err == nil {
-			t.Errorf("%d bytes are %+v", n, got)
+			t.Errorf("DecodeReply() of the first %d bytes = %+v, want an error", n, got)
 		}
 	}
 }
@@ -52,12 +52,12 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m, err := Decode(b); err == nil {
 			if again, err := Decode(m.Append(nil)); err != nil || !reflect.DeepEqual(again, m) {
-				t.Errorf("%+v became %+v: %v", m, again, err)
+				t.Errorf("round trip of %+v = %+v, %v, want the original message", m, again, err)
 			}
 		}
 		if a, err := DecodeAnswer(b); err == nil {
 			if again, err := DecodeAnswer(a.Append(nil)); err != nil || !reflect.DeepEqual(again, a) {
-				t.Errorf("%+v became %+v: %v", a, again, err)
+				t.Errorf("round trip of %+v = %+v, %v, want the original reply", a, again, err)
 			}
 		}
 	})

@@ -6,17 +6,17 @@ import "github.com/prakashpandey/vegadb/internal/command"
 // permissions.
 func aclCommands() []*command.Spec {
 	const admin = command.FlagAdmin
-	const perUser = "O(N), N being the number of users"
+	const perUser = "O(N), where N is the number of users"
 	return []*command.Spec{{
 		Name: "acl", Group: "server", Since: "6.0.0", SubFlags: notInScripts,
 		Scope: command.ScopeCluster, Role: command.RoleFrontEnd,
-		Summary: "Commands about users and their rights.",
+		Summary: "Commands for managing users and their permissions.",
 		Subs: []*command.Spec{
 			{
 				Name:       "whoami",
 				Complexity: "O(1)",
 				Scope:      command.ScopeConnection, Access: command.AccessRead,
-				Summary: "Returns the connection's user.",
+				Summary: "Returns the name of the connection's user.",
 			},
 			{
 				Name: "users", Flags: admin,
@@ -27,31 +27,31 @@ func aclCommands() []*command.Spec {
 			{
 				Name: "list", Like: "users",
 				Access:  command.AccessInspect,
-				Summary: "Describes all users by their rules.",
+				Summary: "Lists all users with their ACL rules.",
 			},
 			{
 				Name: "getuser", Flags: admin, Complexity: "O(1)",
 				Syntax:  "username",
 				Access:  command.AccessInspect,
-				Summary: "Describes a user by its rules.",
+				Summary: "Returns the ACL rules of a user.",
 			},
 			{
 				Name:       "cat",
-				Complexity: "O(N), N being the number of commands", Syntax: "[category]",
+				Complexity: "O(N), where N is the number of commands", Syntax: "[category]",
 				Scope: command.ScopeConnection, Access: command.AccessRead,
-				Summary: "Lists the categories of commands, or the commands of one.",
+				Summary: "Lists the command categories, or the commands in the given category.",
 			},
 			{
 				Name: "dryrun", Flags: admin, Since: "7.0.0",
 				Complexity: "O(1)", Syntax: "username command [arg...]",
 				Access:  command.AccessInspect,
-				Summary: "Returns whether a user may execute a command.",
+				Summary: "Checks whether a user is allowed to run a command, without running it.",
 			},
 			{
 				Name: "log", Flags: admin,
-				Complexity: "O(N), N being the number of entries", Syntax: "operation:[count:integer | RESET]",
+				Complexity: "O(N), where N is the number of entries", Syntax: "operation:[count:integer | RESET]",
 				Scope:   command.ScopeNode,
-				Summary: "Returns the last logins and commands that were refused.",
+				Summary: "Returns recent failed logins and denied commands.",
 			},
 			{
 				Name:       "genpass",
@@ -62,25 +62,26 @@ func aclCommands() []*command.Spec {
 			{
 				Name: "load", Like: "users",
 				Role: command.RoleRefused, Traits: command.NeedsNode,
-				Summary: "Replaces the users by those of the users file.",
+				Summary: "Replaces all users with those defined in the users file.",
 			},
 			{
 				Name: "setuser", Flags: admin,
 				Complexity: "O(1)", Syntax: "username [rule...]",
 				Tips: tipsAllNodesSucceed,
 				Role: command.RoleRefused, Traits: command.NeedsNode, Tag: command.TagACLSetUser,
-				Summary: "Creates or changes a user of the whole cluster.",
+				Summary: "Creates or modifies a user on all nodes of the cluster.",
 			},
 			{
 				Name: "save", Flags: admin, Complexity: "O(1)",
 				Tips:  tipsAllNodesSucceed,
 				Scope: command.ScopeNode, Role: command.RoleRefused, Traits: command.NeedsNode,
-				Summary: "Writes the users into the users file. Changes are stored without it.",
+				Summary: "Writes all users to the users file. Changes to users are persisted even " +
+					"without this command.",
 			},
 			{
 				Name: "deluser", Like: "setuser", Syntax: "username...",
 				Tag:     command.TagACLDelUser,
-				Summary: "Removes users from the whole cluster.",
+				Summary: "Removes users from all nodes of the cluster.",
 			},
 			command.HelpSubcommand("6.0.0"),
 		},

@@ -10,17 +10,18 @@ func clusterCommands() []*command.Spec {
 		{
 			Name: "cluster", Since: "3.0.0", SubFlags: command.FlagStale,
 			Scope: command.ScopeCluster, Role: command.RoleFrontEnd,
-			Summary: "Commands about slots and nodes.",
+			Summary: "Commands for inspecting the cluster's slots and nodes.",
 			Subs:    clusterSubcommands(),
 		},
 		{
 			Name: "clusterscan", Flags: command.FlagReadOnly | command.FlagNoScript,
 			Categories: "keyspace", Since: "9.1.0",
-			Complexity: "O(1) for each call, O(N) for all keys",
+			Complexity: "O(1) per call, O(N) to iterate over all keys",
 			Syntax:     "cursor [MATCH pattern] [COUNT count:integer] [TYPE type] [SLOT slot:integer]",
 			Scope:      command.ScopeCluster, Role: command.RoleRefused, Tag: command.TagClusterScan,
-			Summary: "Lists the keys of the whole cluster page by page. The hash tag of a cursor leads to its node.",
-			Tips:    "nondeterministic_output request_policy:special response_policy:special",
+			Summary: "Iterates over the keys of the whole cluster. Each cursor contains a hash tag that " +
+				"routes it to the right node.",
+			Tips: "nondeterministic_output request_policy:special response_policy:special",
 		},
 		{
 			Name: "asking", Flags: command.FlagFast | command.FlagNoScript,
@@ -32,7 +33,8 @@ func clusterCommands() []*command.Spec {
 			Name: "readonly", Flags: immediate | command.FlagNoScript,
 			Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Scope: command.ScopeConnection, Role: command.RoleFrontEnd, Access: command.AccessRead,
-			Summary: "At the Redis Cluster port, allows stale reads from any replica, unless VEGA CONSISTENCY is set.",
+			Summary: "On the Redis Cluster port, allows stale reads from any replica, unless VEGA " +
+				"CONSISTENCY is set.",
 		},
 		{
 			Name: "readwrite", Like: "readonly",
@@ -46,10 +48,10 @@ func clusterCommands() []*command.Spec {
 func clusterSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "keyslot", Complexity: "O(N), N being the length of the key",
+			Name: "keyslot", Complexity: "O(N), where N is the length of the key",
 			Syntax: "key:string",
 			Scope:  command.ScopeConnection, Access: command.AccessRead,
-			Summary: "Returns the slot of a key.",
+			Summary: "Returns the hash slot of a key.",
 		},
 		{
 			Name: "info", Flags: command.FlagNoScript, Complexity: "O(1)", Tips: tipsAnyOutput,
@@ -58,9 +60,9 @@ func clusterSubcommands() []*command.Spec {
 		},
 		{
 			Name: "slots", Flags: command.FlagNoScript,
-			Complexity: "O(N), N being the number of nodes", Tips: tipsAnyOutput,
+			Complexity: "O(N), where N is the number of nodes", Tips: tipsAnyOutput,
 			Access:  command.AccessRead,
-			Summary: "Returns the slots and the nodes that have them.",
+			Summary: "Returns the slot ranges and the nodes that serve them.",
 		},
 		{
 			Name: "shards", Like: "slots", Since: "7.0.0",
@@ -70,7 +72,7 @@ func clusterSubcommands() []*command.Spec {
 		{
 			Name: "nodes", Like: "slots",
 			Access: command.AccessRead, Traits: command.TextReply,
-			Summary: "Describes the nodes, a line for each.",
+			Summary: "Describes the nodes of the cluster, one per line.",
 		},
 		{
 			Name: "myid", Complexity: "O(1)",
@@ -81,7 +83,7 @@ func clusterSubcommands() []*command.Spec {
 			Name: "myshardid", Flags: command.FlagNoScript, Since: "7.2.0", Complexity: "O(1)",
 			Tips:  tipsAnyOutput,
 			Scope: command.ScopeNode, Access: command.AccessRead,
-			Summary: "Returns the ID of the node's shard, which is the ID of the node.",
+			Summary: "Returns the node's shard ID, which is the same as its node ID.",
 		},
 		{
 			Name: "links", Like: "slots", Since: "7.0.0",
@@ -90,33 +92,33 @@ func clusterSubcommands() []*command.Spec {
 		},
 		{
 			Name: "replicas", Flags: forAdmins, Since: "5.0.0",
-			Complexity: "O(N), N being the number of nodes", Tips: tipsAnyOutput,
+			Complexity: "O(N), where N is the number of nodes", Tips: tipsAnyOutput,
 			Syntax:  "node-id:string",
 			Access:  command.AccessInspect,
-			Summary: "Describes the nodes with replicas of the partitions that a node leads.",
+			Summary: "Describes the nodes that replicate the partitions led by the given node.",
 		},
 		{
 			Name: "slaves", Like: "replicas", Since: "3.0.0",
 			Access:  command.AccessInspect,
-			Summary: "The old name of CLUSTER REPLICAS.",
+			Summary: "An older name for CLUSTER REPLICAS.",
 		},
 		{
 			Name: "countkeysinslot", Flags: command.FlagNoScript,
-			Complexity: "O(N), N being the number of keys in the partition",
+			Complexity: "O(N), where N is the number of keys in the partition",
 			Syntax:     "slot:integer",
 			Role:       command.RoleRefused, Access: command.AccessRead, Tag: command.TagCountKeysInSlot,
 			Summary: "Returns the number of keys in a slot on this node.",
 		},
 		{
 			Name: "getkeysinslot", Flags: command.FlagNoScript,
-			Complexity: "O(N), N being the number of keys in the partition",
+			Complexity: "O(N), where N is the number of keys in the partition",
 			Syntax:     "slot:integer count", Tips: tipsAnyOutput,
 			Role: command.RoleRefused, Access: command.AccessRead, Tag: command.TagGetKeysInSlot,
-			Summary: "Returns keys in a slot on this node.",
+			Summary: "Returns the names of keys in a slot on this node.",
 		},
 		{
 			Name: "slot-stats", Flags: command.FlagNoScript, Since: "8.2.0",
-			Complexity: "O(N), N being the number of keys in the partitions of the slots",
+			Complexity: "O(N), where N is the number of keys in the partitions that contain the slots",
 			Syntax: "filter:(orderby:(ORDERBY metric [LIMIT limit:integer] order:[ASC | DESC]) | " +
 				"slotsrange:(SLOTSRANGE start-slot:integer end-slot:integer))",
 			Scope: command.ScopeNode, Role: command.RoleRefused, Access: command.AccessRead,

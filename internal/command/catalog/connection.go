@@ -26,8 +26,9 @@ func connectionCommands() []*command.Spec {
 		},
 		{
 			Name: "auth", Tag: command.TagAuth, Flags: beforeLogin,
-			Since: "1.0.0", Complexity: "O(1); checking a password is slow on purpose", Syntax: "[username] password",
-			Scope: command.ScopeConnection, Role: command.RoleRefused, Access: command.AccessRead,
+			Since: "1.0.0", Complexity: "O(1), but password verification is deliberately slow",
+			Syntax: "[username] password",
+			Scope:  command.ScopeConnection, Role: command.RoleRefused, Access: command.AccessRead,
 			Summary: "Authenticates the connection.",
 		},
 		{
@@ -35,14 +36,16 @@ func connectionCommands() []*command.Spec {
 			Since:  "6.0.0",
 			Syntax: "arguments:[protover:integer [AUTH username password] [SETNAME clientname]]",
 			Scope:  command.ScopeConnection, Role: command.RoleRefused, Access: command.AccessRead,
-			Summary: "Chooses the protocol version, authenticates, and describes the server.",
+			Summary: "Selects the protocol version, optionally authenticates, and returns information " +
+				"about the server.",
 		},
 		{
 			Name: "select", Flags: immediate,
 			Since: "1.0.0", Syntax: "index:integer",
 			Scope: command.ScopeConnection, Role: command.RoleAnywhere, Access: command.AccessRead,
 			Tag: command.TagSelect, FindDatabases: command.ArgsFrom(1),
-			Summary: "Selects the database of the next commands, 0 to 15; the Redis Cluster port has only 0.",
+			Summary: "Selects the database (0 to 15) for subsequent commands. The Redis Cluster port " +
+				"supports only database 0.",
 		},
 		{
 			Name: "quit", Arity: -1, Flags: beforeLogin,
@@ -56,17 +59,17 @@ func connectionCommands() []*command.Spec {
 			Since: "6.2.0",
 			Scope: command.ScopeConnection, Role: command.RoleControl, Access: command.AccessRead,
 			Traits:  command.WhileSubscribed | command.EndsTransaction,
-			Summary: "Resets the connection to the state of a new one.",
+			Summary: "Resets the connection to its initial state.",
 		},
 		{
 			Name: "client", Since: "2.4.0", SubFlags: notInScripts,
 			Scope: command.ScopeConnection, Role: command.RoleFrontEnd, Traits: command.NeverPaused,
-			Summary: "Commands about connections.",
+			Summary: "Commands for inspecting and managing client connections.",
 			Subs:    clientSubcommands(),
 		},
 		{
 			Name: "command", Group: "server", Arity: -1, Flags: command.AlwaysServed, SubFlags: command.AlwaysServed,
-			Categories: "connection", Since: "2.8.13", Complexity: "O(N), N being the number of commands",
+			Categories: "connection", Since: "2.8.13", Complexity: "O(N), where N is the number of commands",
 			Scope: command.ScopeConnection, Role: command.RoleFrontEnd, Tag: command.TagCommand,
 			Summary: "Describes all commands.",
 			Tips:    tipsAnyOrder,
@@ -95,7 +98,7 @@ func clientSubcommands() []*command.Spec {
 		{
 			Name: "id", Since: "5.0.0", Complexity: "O(1)",
 			Access:  command.AccessRead,
-			Summary: "Returns the connection's number.",
+			Summary: "Returns the connection's ID.",
 		},
 		{
 			Name: "info", Since: "6.2.0", Complexity: "O(1)",
@@ -105,10 +108,10 @@ func clientSubcommands() []*command.Spec {
 		},
 		{
 			Name: "list", Flags: command.FlagAdmin,
-			Complexity: "O(N), N being the number of connections",
+			Complexity: "O(N), where N is the number of connections",
 			Syntax:     clientFilters(),
 			Scope:      command.ScopeCluster, Access: command.AccessInspect, Traits: command.TextReply,
-			Summary: "Describes all connections, or those that meet all conditions.",
+			Summary: "Describes all connections, or those that match all of the given filters.",
 			Tips:    tipsAnyOutput,
 		},
 		{
@@ -134,52 +137,55 @@ func clientSubcommands() []*command.Spec {
 			Syntax: "status:(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix]... " +
 				"[BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
 			Role: command.RoleRefused, Access: command.AccessRead,
-			Summary: "Tells the client which of the keys that it has read have changed, so that it can cache them.",
+			Summary: "Enables or disables invalidation messages for client-side caching, which are sent " +
+				"when a key that the client has read changes.",
 		},
 		{
 			Name: "caching", Since: "6.0.0", Complexity: "O(1)", Syntax: "mode:(YES | NO)",
 			Role: command.RoleRefused, Access: command.AccessRead, Tag: command.TagClientCaching,
-			Summary: "Says whether the client will cache the keys of the next command.",
+			Summary: "Specifies whether the client will cache the keys that its next command reads.",
 		},
 		{
 			Name: "trackinginfo", Since: "6.2.0", Complexity: "O(1)",
 			Access:  command.AccessRead,
-			Summary: "Returns the connection's settings of CLIENT TRACKING.",
+			Summary: "Returns the connection's CLIENT TRACKING settings.",
 		},
 		{
 			Name: "getredir", Since: "6.0.0", Complexity: "O(1)",
 			Access:  command.AccessRead,
-			Summary: "Returns the number of the connection that gets the messages of CLIENT TRACKING.",
+			Summary: "Returns the ID of the connection that receives this connection's invalidation messages.",
 		},
 		{
 			Name: "unblock", Flags: command.FlagAdmin,
-			Since: "5.0.0", Complexity: "O(N), N being the number of connections",
+			Since: "5.0.0", Complexity: "O(N), where N is the number of connections",
 			Syntax:  "client-id:integer [unblock-type:(TIMEOUT | ERROR)]",
 			Scope:   command.ScopeCluster,
-			Summary: "Ends the waiting of a client in a command such as BLPOP.",
+			Summary: "Unblocks a client that is waiting in a blocking command such as BLPOP.",
 		},
 		{
 			Name: "kill", Flags: command.FlagAdmin,
-			Complexity: "O(N), N being the number of connections",
+			Complexity: "O(N), where N is the number of connections",
 			Syntax:     "filter:(ip-and-port | conditions:(" + clientFilters() + "))",
 			Scope:      command.ScopeCluster,
-			Summary:    "Closes the connection from an address, or those that meet all conditions.",
+			Summary: "Closes the connection from the given address, or the connections that match all " +
+				"of the given filters.",
 		},
 		{
 			Name: "reply", Since: "3.2.0",
 			Complexity: "O(1)", Syntax: "action:(ON | OFF | SKIP)",
 			Role: command.RoleRefused, Access: command.AccessRead, Tag: command.TagClientReply,
-			Summary: "Says whether the client wants replies. Messages of its channels are always sent.",
+			Summary: "Turns replies to this client on or off. Messages from subscribed channels are " +
+				"always delivered.",
 		},
 		{
 			Name: "pause", Flags: command.FlagAdmin, Since: "3.0.0",
 			Complexity: "O(1)", Syntax: "timeout:integer mode:[WRITE | ALL]",
 			Scope:   command.ScopeCluster,
-			Summary: "Delays all commands of clients, or only their writes, in both protocols.",
+			Summary: "Suspends all client commands, or only writes, on both protocols.",
 		},
 		{
 			Name: "unpause", Flags: command.FlagAdmin,
-			Since: "6.2.0", Complexity: "O(N), N being the number of connections",
+			Since: "6.2.0", Complexity: "O(N), where N is the number of connections",
 			Scope:   command.ScopeCluster,
 			Summary: "Ends CLIENT PAUSE.",
 		},
@@ -187,24 +193,25 @@ func clientSubcommands() []*command.Spec {
 			Name: "no-evict", Flags: command.FlagAdmin,
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
 			Access:  command.AccessInspect,
-			Summary: "Has no effect: no client is disconnected to free memory.",
+			Summary: "Has no effect, because VegaDB never disconnects clients to free memory.",
 		},
 		{
 			Name: "no-touch", Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
-			Access:  command.AccessRead,
-			Summary: "On a single node, keeps the reads of this connection, except TOUCH, from resetting idle times.",
+			Access: command.AccessRead,
+			Summary: "On a single node, prevents this connection's reads, except TOUCH, from resetting the " +
+				"idle time of keys.",
 		},
 		{
 			Name: "capa", Flags: command.FlagAllowBusy, Since: "8.0.0", Complexity: "O(1)",
 			Syntax:  "capability...",
 			Access:  command.AccessRead,
-			Summary: "Declares capabilities of the client, which CLIENT LIST shows.",
+			Summary: "Declares the client's capabilities, which are shown by CLIENT LIST.",
 		},
 		{
 			Name: "import-source", Since: "8.1.0", Complexity: "O(1)",
 			Syntax:  "enabled:(ON | OFF)",
 			Access:  command.AccessRead,
-			Summary: "Refuses ON, as Valkey does outside its import mode.",
+			Summary: "Returns an error for ON, as Valkey does when it is not in import mode.",
 		},
 		command.HelpSubcommand("5.0.0"),
 	}
@@ -218,33 +225,33 @@ func commandSubcommands() []*command.Spec {
 			Summary: "Returns the number of commands.",
 		},
 		{
-			Name: "docs", Since: "7.0.0", Complexity: "O(N), N being the number of commands",
+			Name: "docs", Since: "7.0.0", Complexity: "O(N), where N is the number of commands",
 			Syntax:  "[command-name...]",
 			Access:  command.AccessRead,
-			Summary: "Returns the summary and the arguments of commands.",
+			Summary: "Returns the summary and arguments of each given command.",
 			Tips:    tipsAnyOrder,
 		},
 		{
 			Name:       "getkeys",
-			Complexity: "O(N), N being the number of arguments",
+			Complexity: "O(N), where N is the number of arguments",
 			Syntax:     "command [arg...]",
 			Access:     command.AccessRead,
-			Summary:    "Returns the keys in a request.",
+			Summary:    "Returns the keys that the given command would access.",
 		},
 		{
 			Name: "getkeysandflags", Like: "getkeys", Since: "7.0.0",
 			Access:  command.AccessRead,
-			Summary: "Returns the keys in a request, and how the command uses them.",
+			Summary: "Returns the keys that the given command would access, with flags that describe each access.",
 		},
 		{
-			Name: "info", Complexity: "O(N), N being the number of commands",
+			Name: "info", Complexity: "O(N), where N is the number of commands",
 			Syntax:  "[command-name...]",
 			Access:  command.AccessRead,
-			Summary: "Returns the arity, the flags and the keys of commands.",
+			Summary: "Returns the arity, flags and key positions of each given command.",
 			Tips:    tipsAnyOrder,
 		},
 		{
-			Name: "list", Since: "7.0.0", Complexity: "O(N), N being the number of commands",
+			Name: "list", Since: "7.0.0", Complexity: "O(N), where N is the number of commands",
 			Syntax:  "filterby:[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern)]",
 			Access:  command.AccessRead,
 			Summary: "Lists the names of commands.",

@@ -10,14 +10,16 @@ func memoryCommands() []*command.Spec {
 	return []*command.Spec{{
 		Name: "memory", Group: "server", Since: "4.0.0",
 		Scope: command.ScopeNode, Role: command.RoleFrontEnd,
-		Summary: "Commands about memory.",
+		Summary: "Commands for inspecting memory usage.",
 		Subs: []*command.Spec{
 			{
 				Name: "usage", Flags: command.FlagReadOnly, KeyFlags: "RO",
 				FirstKey: 2, LastKey: 2,
-				Complexity: "O(N), N being the number of samples", Syntax: "key [SAMPLES count]", Do: doMemoryUsage,
+				Complexity: "O(N), where N is the number of samples",
+				Syntax:     "key [SAMPLES count]", Do: doMemoryUsage,
 				Uncounted: true, Traits: command.NoTouch,
-				Summary: "Estimates the memory of a key, from some of its elements; 0 samples: from all.",
+				Summary: "Estimates the memory usage of a key by sampling its elements. SAMPLES 0 " +
+					"examines all elements.",
 			},
 			{
 				Name: "stats", Complexity: "O(1)",
@@ -28,10 +30,10 @@ func memoryCommands() []*command.Spec {
 			{
 				Name: "doctor", Like: "stats",
 				Access: command.AccessRead, Traits: command.TextReply,
-				Summary: "Tells whether the server needs more memory.",
+				Summary: "Reports whether the server needs more memory.",
 			},
 			{
-				Name: "purge", Flags: command.FlagNoScript, Complexity: "O(N), N being the size of the Go heap",
+				Name: "purge", Flags: command.FlagNoScript, Complexity: "O(N), where N is the size of the Go heap",
 				Tips:    tipsAllShardsSucceed,
 				Summary: "Returns unused memory to the operating system. The server also does this automatically.",
 			},

@@ -19,35 +19,37 @@ func monitoringCommands() []*command.Spec {
 		{
 			Name: "role", Flags: notInScripts | command.FlagFast, Categories: "admin dangerous", Since: "2.8.12",
 			Scope: command.ScopeNode, Role: command.RoleFrontEnd, Access: command.AccessRead,
-			Summary: "Returns master, the number of log entries, and no replicas: each node can take writes.",
+			Summary: "Returns the role master, the number of log entries and an empty list of replicas, " +
+				"because every node accepts writes.",
 		},
 		{
 			Name: "monitor", Flags: admin, Since: "1.0.0", Complexity: "O(1)",
 			Scope: command.ScopeNode, Role: command.RoleRefused, Tag: command.TagMonitor,
-			Summary: "Shows each command that RESP clients of this node execute, from now on.",
+			Summary: "Streams every command that RESP clients execute on this node.",
 		},
 		{
 			Name: "slowlog", Since: "2.2.12", SubFlags: admin,
 			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
-			Summary: "Commands about the last commands that were slow: by default, 100 ms or more.",
+			Summary: "Commands for the log of recent slow commands. The default threshold is 100 ms.",
 			Subs: []*command.Spec{
 				{
 					Name:       "get",
-					Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
-					Access:  command.AccessInspect,
-					Summary: "Returns the last slow commands; by default, with scripts and keys but no values.",
-					Tips:    "request_policy:all_nodes nondeterministic_output",
+					Complexity: "O(N), where N is the number of entries", Syntax: "[count:integer]",
+					Access: command.AccessInspect,
+					Summary: "Returns the most recent slow commands. By default, the entries include " +
+						"scripts and keys, but not values.",
+					Tips: "request_policy:all_nodes nondeterministic_output",
 				},
 				{
 					Name: "len", Complexity: "O(1)",
 					Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
 					Access:  command.AccessInspect,
-					Summary: "Returns the number of slow commands that the server remembers.",
+					Summary: "Returns the number of entries in the slow log.",
 				},
 				{
 					Name: "reset", Complexity: "O(1)",
 					Tips:    tipsAllNodesSucceed,
-					Summary: "Forgets the slow commands.",
+					Summary: "Clears the slow log.",
 				},
 				command.HelpSubcommand("6.2.0"),
 			},
@@ -55,20 +57,21 @@ func monitoringCommands() []*command.Spec {
 		{
 			Name: "latency", Since: "2.8.13", SubFlags: admin,
 			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
-			Summary: "Commands about latency.",
+			Summary: "Commands for diagnosing latency.",
 			Subs:    latencySubcommands(),
 		},
 		{
 			Name: "commandlog", Since: "8.1.0", SubFlags: admin,
 			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
-			Summary: "Commands about the last commands that were slow, or had a large request or reply.",
+			Summary: "Commands for the logs of recent slow commands, large requests and large replies.",
 			Subs:    commandLogSubcommands(),
 		},
 		{
 			Name: "hotkeys", Since: "8.6.0", SubFlags: forAdmins,
 			Scope: command.ScopeNode, Role: command.RoleFrontEnd,
-			Summary: "Commands that find the keys on which RESP clients of this node spend most time or bytes.",
-			Subs:    hotKeysSubcommands(),
+			Summary: "Commands for finding the keys that account for the most time or traffic among this " +
+				"node's RESP clients.",
+			Subs: hotKeysSubcommands(),
 		},
 	}
 	return append(command.InGroup("server", specs), waitCommands()...)
@@ -79,15 +82,16 @@ func commandLogSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name:       "get",
-			Complexity: "O(N), N being the number of entries", Syntax: "count:integer " + kind,
-			Access:  command.AccessInspect,
-			Summary: "Returns the last commands of a log; with -1, all. The log SLOW is that of SLOWLOG.",
-			Tips:    "request_policy:all_nodes nondeterministic_output",
+			Complexity: "O(N), where N is the number of entries", Syntax: "count:integer " + kind,
+			Access: command.AccessInspect,
+			Summary: "Returns the most recent entries of a log, or all entries if count is -1. The SLOW " +
+				"log is the same as SLOWLOG.",
+			Tips: "request_policy:all_nodes nondeterministic_output",
 		},
 		{
 			Name: "len", Complexity: "O(1)", Syntax: kind,
 			Access:  command.AccessInspect,
-			Summary: "Returns the number of commands in a log.",
+			Summary: "Returns the number of entries in a log.",
 			Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
 		},
 		{
@@ -106,21 +110,21 @@ func hotKeysSubcommands() []*command.Spec {
 			Name: "start", Arity: -2, Complexity: "O(1)", Tips: tips,
 			Syntax: "metrics:(METRICS count:integer [CPU] [NET]) [COUNT k:integer] [DURATION seconds:integer] " +
 				"[SAMPLE ratio:integer] slots:[SLOTS count:integer slot:integer...]",
-			Summary: "Starts to measure commands, and to add up the results by key.",
+			Summary: "Starts measuring commands and aggregating the results by key.",
 		},
 		{
 			Name: "stop", Complexity: "O(1)", Tips: tips,
-			Summary: "Stops measuring, and keeps the results.",
+			Summary: "Stops measuring and keeps the results.",
 		},
 		{
 			Name: "get", Complexity: "O(1)",
 			Tips:    "nondeterministic_output request_policy:special response_policy:special",
 			Access:  command.AccessInspect,
-			Summary: "Returns the totals, and the keys with most time and most bytes.",
+			Summary: "Returns the totals and the top keys by time and by bytes.",
 		},
 		{
 			Name: "reset", Complexity: "O(1)", Tips: tips,
-			Summary: "Forgets the results after a stop.",
+			Summary: "Discards the results of a measurement that has stopped.",
 		},
 		command.HelpSubcommand("8.6.0"),
 	}
@@ -132,28 +136,30 @@ func latencySubcommands() []*command.Spec {
 		{
 			Name: "latest", Complexity: "O(1)", Tips: tips,
 			Access:  command.AccessInspect,
-			Summary: "Returns the latest and the longest slow command, as the event command.",
+			Summary: "Returns the latest and the slowest of the slow commands, reported as the event named command.",
 		},
 		{
 			Name: "history", Complexity: "O(1)", Syntax: "event", Tips: tips,
-			Access:  command.AccessInspect,
-			Summary: "Returns the times of the event command and how long each took, in milliseconds.",
+			Access: command.AccessInspect,
+			Summary: "Returns the time and the duration, in milliseconds, of each occurrence of the " +
+				"event named command.",
 		},
 		{
 			Name: "reset", Complexity: "O(1)", Syntax: "[event...]",
-			Summary: "Forgets events, and returns of how many kinds. SLOWLOG keeps them.",
-			Tips:    "request_policy:all_nodes response_policy:agg_sum",
+			Summary: "Clears the history of latency events and returns the number of event types cleared. " +
+				"SLOWLOG is not affected.",
+			Tips: "request_policy:all_nodes response_policy:agg_sum",
 		},
 		{
 			Name: "histogram", Since: "7.0.0",
-			Complexity: "O(N), N being the number of commands", Syntax: "[command...]", Tips: tips,
+			Complexity: "O(N), where N is the number of commands", Syntax: "[command...]", Tips: tips,
 			Access:  command.AccessInspect,
 			Summary: "Returns how many calls of each command took up to 1 µs, 4 µs, 16 µs and so on.",
 		},
 		{
 			Name: "doctor", Complexity: "O(1)", Tips: tips,
 			Access: command.AccessInspect, Traits: command.TextReply,
-			Summary: "Describes the slow commands in a sentence.",
+			Summary: "Summarizes the slow commands in one sentence.",
 		},
 		command.HelpSubcommand("2.8.13"),
 	}
@@ -172,15 +178,16 @@ func waitCommands() []*command.Spec {
 			Flags:      command.FlagBlocking,
 			Categories: "-keyspace connection",
 			Scope:      command.ScopeConnection, Role: command.RoleAnywhere, Access: command.AccessRead,
-			Summary: "Waits until replicas have this connection's writes, and returns how many do.",
+			Summary: "Waits until replicas have acknowledged this connection's writes, and returns the " +
+				"number that have done so.",
 		},
 		{
 			Name: "waitaof", Like: "wait",
 			Since:  "7.2.0",
 			Syntax: "numlocal:integer numreplicas:integer timeout:integer",
 			Role:   command.RoleOnData, Access: command.AccessRead,
-			Summary: "Waits until this connection's writes are on the disk, " +
-				"and returns on how many nodes they are: leaders (0 or 1), and replicas.",
+			Summary: "Waits until this connection's writes are on disk, and returns the number of leaders " +
+				"(0 or 1) and the number of replicas that have persisted them.",
 		},
 	}
 }

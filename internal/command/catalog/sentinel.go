@@ -5,46 +5,46 @@ import "github.com/prakashpandey/vegadb/internal/command"
 // sentinelCommands returns the SENTINEL command, which lets Redis Sentinel clients discover the
 // server.
 func sentinelCommands() []*command.Spec {
-	const perNode = "O(N), N being the number of nodes"
+	const perNode = "O(N), where N is the number of nodes"
 	return []*command.Spec{{
 		Name: "sentinel", Group: "sentinel", Since: "2.8.4", SubFlags: notInScripts,
 		Scope: command.ScopeCluster, Role: command.RoleFrontEnd,
-		Summary: "Commands of Redis Sentinel, for clients that ask it for the server's address.",
+		Summary: "Redis Sentinel commands, for clients that use Sentinel to discover the server's address.",
 		Subs: []*command.Spec{
 			{
 				Name: "get-master-addr-by-name", Complexity: "O(1)", Syntax: "master-name",
 				Access:  command.AccessRead,
-				Summary: "Returns the address of a node for clients.",
+				Summary: "Returns the address of the node that clients should connect to.",
 			},
 			{
 				Name: "masters", Complexity: perNode,
 				Access:  command.AccessRead,
-				Summary: "Describes the server under each of its names, see the setting sentinel-names.",
+				Summary: "Describes the master for each name in the sentinel-names setting.",
 			},
 			{
 				Name: "master", Complexity: perNode, Syntax: "master-name",
 				Access:  command.AccessRead,
-				Summary: "Describes the server under one name.",
+				Summary: "Describes the master with the given name.",
 			},
 			{
 				Name: "replicas", Like: "master", Since: "5.0.0",
 				Access:  command.AccessRead,
-				Summary: "Lists all nodes but the master.",
+				Summary: "Lists all nodes except the master.",
 			},
 			{
 				Name: "slaves", Like: "replicas", Since: "2.8.0",
 				Access:  command.AccessRead,
-				Summary: "Lists all nodes but the master, like SENTINEL REPLICAS.",
+				Summary: "An older name for SENTINEL REPLICAS.",
 			},
 			{
 				Name: "sentinels", Like: "master",
 				Access:  command.AccessRead,
-				Summary: "Lists the other nodes, which answer the same commands.",
+				Summary: "Lists the other nodes, which also support the SENTINEL commands.",
 			},
 			{
 				Name: "ckquorum", Like: "master",
 				Access:  command.AccessRead,
-				Summary: "Returns whether a majority of the nodes is up.",
+				Summary: "Reports whether a majority of the nodes are up.",
 			},
 			{
 				Name: "failover", Like: "master", Flags: command.FlagAdmin,
@@ -54,7 +54,7 @@ func sentinelCommands() []*command.Spec {
 			{
 				Name: "myid", Since: "6.2.0", Complexity: "O(1)",
 				Scope: command.ScopeNode, Access: command.AccessRead,
-				Summary: "Returns the node's id.",
+				Summary: "Returns the node's ID.",
 			},
 			command.HelpSubcommand("6.2.0"),
 		},

@@ -4,7 +4,7 @@ import "github.com/prakashpandey/vegadb/internal/command"
 
 // serverCommands returns the commands that administer the server or operate on whole databases.
 func serverCommands() []*command.Spec {
-	everyKey := "O(N), N being the number of keys in the database"
+	everyKey := "O(N), where N is the number of keys in the database"
 	specs := []*command.Spec{
 		{
 			Name: "dbsize", Flags: command.FastRead,
@@ -20,13 +20,13 @@ func serverCommands() []*command.Spec {
 			Syntax: "flush-type:[ASYNC | SYNC]",
 			Scope:  command.ScopeCluster, Role: command.RoleOnData, Traits: command.AboutAllKeys,
 			Tag:     command.TagFlushAll,
-			Summary: "Removes the keys of all databases, in a cluster those of all nodes.",
+			Summary: "Removes all keys from all databases. In a cluster, this applies to all nodes.",
 			Tips:    tipsAllShardsSucceed,
 		},
 		{
 			Name: "flushdb", Like: "flushall",
 			Tag:     command.TagFlushDB,
-			Summary: "Removes all keys of the selected database.",
+			Summary: "Removes all keys from the selected database.",
 		},
 		{
 			Name: "swapdb", Flags: command.FastWrite | command.FlagNoScript,
@@ -34,7 +34,7 @@ func serverCommands() []*command.Spec {
 			Syntax: "index1:integer index2:integer",
 			Scope:  command.ScopeCluster, Role: command.RoleRefused, Tag: command.TagSwapDB,
 			FindDatabases: command.ArgsFrom(1),
-			Summary:       "Exchanges the keys of two databases.",
+			Summary:       "Swaps the contents of two databases.",
 			Reply:         command.ReplyOK,
 		},
 		{
@@ -58,14 +58,14 @@ func serverCommands() []*command.Spec {
 		{
 			Name: "sync", Like: "save",
 			Scope:   command.ScopeCluster,
-			Summary: "Sends the whole cluster as a snapshot file of Redis, for redis-cli --rdb.",
+			Summary: "Sends the data of the whole cluster as a Redis RDB file, for redis-cli --rdb.",
 		},
 		{
 			Name: "replconf", Since: "3.0.0", Complexity: "O(1)",
 			Flags:  forAdmins | command.AlwaysServed | command.FlagAllowBusy,
 			Syntax: "[setting:(option value)]...",
 			Scope:  command.ScopeConnection, Role: command.RoleRefused,
-			Summary: "Sets the options of SYNC.",
+			Summary: "Sets options for SYNC.",
 		},
 		{
 			Name: "lolwut", Flags: command.FastRead,
@@ -76,14 +76,14 @@ func serverCommands() []*command.Spec {
 		{
 			Name: "module", Since: "4.0.0",
 			Scope: command.ScopeConnection, Role: command.RoleFrontEnd,
-			Summary: "Commands about modules, which VegaDB does not have.",
+			Summary: "Commands for modules. VegaDB does not support loading modules.",
 			Subs: []*command.Spec{
 				{
 					Name:       "list",
 					Flags:      forAdmins,
 					Complexity: "O(1)",
 					Access:     command.AccessInspect,
-					Summary:    "Names the modules bf, ReJSON and search. Their commands are built in.",
+					Summary:    "Lists the modules bf, ReJSON and search, whose commands are built in.",
 					Tips:       tipsAnyOrder,
 				},
 				command.HelpSubcommand("5.0.0"),
@@ -94,7 +94,7 @@ func serverCommands() []*command.Spec {
 			Categories: "admin dangerous", Since: "1.0.0",
 			Scope: command.ScopeNode, Role: command.RoleAnywhere, Access: command.AccessInspect,
 			Traits:  command.NeedsNode,
-			Summary: "Returns the time of the newest snapshot, in unix seconds.",
+			Summary: "Returns the Unix time of the most recent snapshot, in seconds.",
 			Tips:    tipsAnyOutput,
 		},
 		{
@@ -109,7 +109,7 @@ func serverCommands() []*command.Spec {
 		{
 			Name: "config", Since: "2.0.0", SubFlags: forAdmins | command.AlwaysServed,
 			Scope: command.ScopeCluster, Role: command.RoleFrontEnd,
-			Summary: "Commands about settings.",
+			Summary: "Commands for reading and changing settings.",
 			Subs:    configSubcommands(),
 		},
 		{
@@ -123,7 +123,7 @@ func serverCommands() []*command.Spec {
 		{
 			Name: "shutdown", Flags: forAdmins |
 				command.AlwaysServed | command.FlagAllowBusy,
-			Since: "1.0.0", Complexity: "O(1); with SAVE, that of SAVE",
+			Since: "1.0.0", Complexity: "O(1), or the same as SAVE if that option is given",
 			Syntax: "save-selector:[NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] [ABORT]",
 			Scope:  command.ScopeNode, Role: command.RoleRefused, Traits: command.NeedsNode,
 			Tag:     command.TagShutdown,
@@ -136,28 +136,28 @@ func serverCommands() []*command.Spec {
 func configSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "get", Complexity: "O(N), N being the number of settings",
+			Name: "get", Complexity: "O(N), where N is the number of settings",
 			Syntax: "parameter...",
 			Scope:  command.ScopeNode, Access: command.AccessInspect,
-			Summary: "Returns the settings that match patterns.",
+			Summary: "Returns the settings whose names match the given patterns.",
 		},
 		{
 			Name:       "set",
-			Complexity: "O(N), N being the number of settings given",
+			Complexity: "O(N), where N is the number of settings given",
 			Syntax:     "data:(parameter value)...",
 			Tag:        command.TagConfigSet,
-			Summary:    "Changes settings that can be changed while the server runs.",
+			Summary:    "Changes settings at run time, if they can be changed without a restart.",
 			Tips:       tipsAllNodesSucceed,
 		},
 		{
 			Name: "rewrite", Since: "2.8.0", Complexity: "O(1)",
-			Summary: "Writes the current settings into the configuration file with which the server was started.",
+			Summary: "Writes the current settings to the configuration file that the server was started with.",
 			Tips:    tipsAllNodesSucceed,
 		},
 		{
 			Name: "resetstat", Complexity: "O(1)",
 			Scope:   command.ScopeNode,
-			Summary: "Resets the counters of INFO to zero.",
+			Summary: "Resets the counters reported by INFO.",
 			Tips:    tipsAllNodesSucceed,
 		},
 		command.HelpSubcommand("5.0.0"),

@@ -23,7 +23,7 @@ import (
 // instead of an Executor. This flushes databases 0 and 1 of that server. Add -rewrite to record the
 // server's replies as the expected output. If the server supports only one database, pass the
 // addresses of two servers, separated by a comma.
-var redisAddr = flag.String("redis", "", "address of a Redis to check the conformance cases against")
+var redisAddr = flag.String("redis", "", "address of a Redis server to run the conformance cases against")
 
 // conn is the target of a conformance test, which is either an Executor or a real Redis server.
 // Line executes an inline command and returns the raw reply.
@@ -159,7 +159,7 @@ func WalkConformance(t *testing.T, dir string, run func(t *testing.T, path strin
 	common, _ := filepath.Glob(filepath.Join(dir, "testdata", "conformance", "*.txt"))
 	ofTypes, _ := filepath.Glob(filepath.Join(dir, "*", "testdata", "conformance", "*.txt"))
 	if len(common) == 0 || len(ofTypes) == 0 {
-		t.Fatalf("%s has no conformance files", dir)
+		t.Fatalf("found no conformance files in %s", dir)
 	}
 	for _, path := range append(common, ofTypes...) {
 		t.Run(filepath.Base(path), func(t *testing.T) { run(t, path) })

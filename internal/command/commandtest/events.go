@@ -60,7 +60,7 @@ func WantEvents(t *testing.T, table *command.Table, prepare func(x *Executor), w
 		x := New(t, table, 2)
 		prepare(x)
 		if got := x.Events(func() { x.Line(line) }); got != events {
-			t.Errorf("%s: events %q, want %q", line, got, events)
+			t.Errorf("%s triggered the events %q, want %q", line, got, events)
 		}
 	}
 }

@@ -178,7 +178,7 @@ func (p *syntaxParser) group() (Arg, error) {
 			return Arg{}, err
 		}
 		if len(items) == 0 {
-			return Arg{}, fmt.Errorf("nothing before %q", p.rest)
+			return Arg{}, fmt.Errorf("expected an argument before %q", p.rest)
 		}
 		choices = append(choices, join(items))
 		if !p.take("|") {
@@ -186,7 +186,7 @@ func (p *syntaxParser) group() (Arg, error) {
 		}
 	}
 	if !p.take(closing) {
-		return Arg{}, fmt.Errorf("no %s before %q", closing, p.rest)
+		return Arg{}, fmt.Errorf("missing %s before %q", closing, p.rest)
 	}
 	arg := choices[0]
 	if len(choices) > 1 {

@@ -38,7 +38,7 @@ func TestSyntax_BecomesArguments(t *testing.T) {
 			t.Errorf("Parse(%q) = %+v, %v, want %+v", c.syntax, got, err, c.want)
 		}
 		if plain := Print(got); plain != c.plain {
-			t.Errorf("%q prints as %q, want %q", c.syntax, plain, c.plain)
+			t.Errorf("Print(Parse(%q)) = %q, want %q", c.syntax, plain, c.plain)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func TestTokens_FindsOptionsButNotValuesThatLookLikeThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := strings.Join(Tokens(args, bytes.Fields([]byte(c.request))), " "); got != c.want {
-			t.Errorf("%q with the syntax %q has the options %q, want %q", c.request, c.syntax, got, c.want)
+			t.Errorf("tokens of request %q with syntax %q = %q, want %q", c.request, c.syntax, got, c.want)
 		}
 	}
 }

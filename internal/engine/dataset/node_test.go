@@ -11,6 +11,7 @@ import (
 func TestClientError_KeepsTheCauseOfBackpressure(t *testing.T) {
 	err := ClientError(wal.BusyError("the cause"), request.NoSlot)
 	if status, text := request.StatusOf(err); !request.IsBusy(err) || status != wire.Busy || text != "the cause" {
-		t.Errorf("got %v: %s", status, text)
+		t.Errorf("ClientError returned status %v and text %q, want a Busy error with the text %q",
+			status, text, "the cause")
 	}
 }

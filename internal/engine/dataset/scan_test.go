@@ -46,14 +46,15 @@ func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 			cursor := uint64(0)
 			for pages := 0; ; pages++ {
 				if pages > 2*n {
-					t.Fatalf("limit %d: the scan does not end", limit)
+					t.Fatalf("limit %d: the scan did not terminate", limit)
 				}
 				if pages == changeAt {
 					table = b
 				}
 				next := datasetWith(table).ScanPartition(&store.Filter{Database: database.All}, cursor, limit, visit)
 				if next != 0 && (next>>request.CursorBits != 0 || next == cursor) {
-					t.Fatalf("limit %d: from %#x to %#x", limit, cursor, next)
+					t.Fatalf("limit %d: cursor %#x was followed by %#x, want a different cursor in "+
+						"the same partition", limit, cursor, next)
 				}
 				if cursor = next; cursor == 0 {
 					break
@@ -62,13 +63,14 @@ func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 			twice := 0
 			for i := range n {
 				if times := seen[fmt.Sprintf("key-%d", i)]; times == 0 {
-					t.Fatalf("limit %d, change at %d: key %d is left out", limit, changeAt, i)
+					t.Fatalf("limit %d, replica switch at page %d: the scan missed key %d", limit, changeAt, i)
 				} else if times > 1 {
 					twice++
 				}
 			}
 			if most := (changeAt + 1) * (limit + 64); twice > most { // keys already seen in table a
-				t.Errorf("limit %d, change at %d: %d keys came again, want at most %d", limit, changeAt, twice, most)
+				t.Errorf("limit %d, replica switch at page %d: %d keys were returned twice, want at most %d",
+					limit, changeAt, twice, most)
 			}
 		}
 	}

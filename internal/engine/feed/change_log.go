@@ -26,7 +26,7 @@ import (
 
 // errAhead is shared and must not be modified.
 var errAhead = wire.NewError(wire.Compacted,
-	"the position is ahead of the partition's log: it is from another cluster, or writes were lost")
+	"the position is ahead of the partition's log; either it is from another cluster, or writes were lost")
 
 // A changeLogReader serves one HISTORY request.
 type changeLogReader struct {

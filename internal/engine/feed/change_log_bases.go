@@ -21,7 +21,7 @@ const (
 )
 
 // errNoBase is shared and must not be modified.
-var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base")
+var errNoBase = wire.NewError(wire.Compacted, "this node does not have the requested base snapshot")
 
 // inventory returns this node's changelog.Inventory as JSON. For an undo request, it first begins
 // or ends the retention hold that the request describes.

@@ -26,9 +26,11 @@ const (
 
 // These errors are shared and must not be modified.
 var (
-	errSegmentBusy   = wire.NewError(wire.Busy, "the node has no memory for a large change now; try again")
-	errSegmentMemory = wire.NewError(wire.TooLarge, "the node has too little free memory to convert a large "+
-		"command for the feed: free some and resume, or read past it with vega-client changes --since")
+	errSegmentBusy = wire.NewError(wire.Busy, "the node does not currently have enough free memory for a "+
+		"large change; try again")
+	errSegmentMemory = wire.NewError(wire.TooLarge, "the node does not have enough free memory to convert "+
+		"a large command for the feed; free some memory and resume, or skip the command with vega-client "+
+		"changes --since")
 )
 
 // An opsCursor is a position between two ops of a record.

@@ -88,7 +88,7 @@ func (f fixture) expect(t *testing.T, q *request.Query, after time.Duration, wan
 	began := time.Now()
 	got, err := f.next(q)
 	if elapsed := time.Since(began).Round(time.Second); err != nil || !slices.Equal(got, want) || elapsed != after {
-		t.Errorf("got the changes %q and the error %v after %v, want %q after %v", got, err, elapsed, want, after)
+		t.Errorf("Watch returned changes %q and error %v after %v, want %q after %v", got, err, elapsed, want, after)
 	}
 }
 
@@ -121,7 +121,8 @@ func TestWatch_RefusesAPositionWhoseChangesWereNotKept(t *testing.T) {
 		q.Watch.From.Index = version
 		_, err := f.next(q)
 		if _, _, compacted := f.FeedStats(); dataset.StatusOf(err) != wire.Compacted || compacted != 1 {
-			t.Errorf("got the error %v and %d counted refusals, want Compacted and 1", err, compacted)
+			t.Errorf("Watch returned error %v and FeedStats counted %d compacted requests, want Compacted and 1",
+				err, compacted)
 		}
 	})
 }
@@ -136,7 +137,7 @@ func TestWatch_DistinguishesAnUnknownPartitionFromARecentSplit(t *testing.T) {
 			want = partition.ErrNotHere
 		}
 		if _, err := f.next(q); err != want {
-			t.Errorf("got the error %v, want %v", err, want)
+			t.Errorf("Watch of a nonexistent partition returned error %v, want %v", err, want)
 		}
 	})
 }
@@ -169,7 +170,8 @@ func TestHistory_TakesALargeReplyFromThePool(t *testing.T) {
 		out := enginetest.NewReply()
 		err = run(out)
 		if want := buffers.Capacity(100_000); err != nil || !out.Pooled || cap(out.W.Buf) != want {
-			t.Errorf("error %v, Pooled %v, capacity %d; want a pooled buffer of %d", err, out.Pooled, cap(out.W.Buf), want)
+			t.Errorf("History returned error %v, Pooled = %v and capacity %d, want a pooled buffer of capacity %d",
+				err, out.Pooled, cap(out.W.Buf), want)
 		}
 	})
 }
@@ -189,10 +191,10 @@ func TestHistory_ReturnsTheWritesAfterAnIndex(t *testing.T) {
 			got = append(got, r.Index)
 		}
 		if err != nil || !slices.Equal(got, versions[1:]) {
-			t.Errorf("got the records %v and the error %v, want %v", got, err, versions[1:])
+			t.Errorf("History returned records %v and error %v, want records %v", got, err, versions[1:])
 		}
 		if _, err := f.history(p, versions[2]+1000); err != errAhead {
-			t.Errorf("ahead of the log: got the error %v, want %v", err, errAhead)
+			t.Errorf("History past the end of the log returned error %v, want %v", err, errAhead)
 		}
 	})
 }

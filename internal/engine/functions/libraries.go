@@ -106,7 +106,8 @@ func compiledBytes(all []library) (n int) {
 // clients can still delete libraries after buffer-limit has been lowered.
 func (f *Libraries) checkSize(all, before []library) error {
 	if most := script.CodeBytes(f.o.Buffers.Base()); compiledBytes(all) > max(most, compiledBytes(before)) {
-		return resp.Errf("the compiled libraries would need more than %d bytes: see buffer-limit", most)
+		return resp.Errf("the compiled libraries would need more than %d bytes; delete a library or "+
+			"raise buffer-limit", most)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ const (
 )
 
 var errMigrateChanged = resp.NewError("TRYAGAIN",
-	"other clients change the keys all the time: they are still here, and the target may have older values")
+	"other clients keep modifying the keys; they are still on this server, and the target may have older values")
 
 // New validates the arguments of a MIGRATE command and returns a Migration. The caller must not
 // modify the arguments afterward.

@@ -54,11 +54,11 @@ var (
 	// reserved.
 	errKeyReserved = fmt.Errorf("%w, or will change", errConflict)
 	// errPostponed aborts an attempt and returns its jobs to the lane, to be run later.
-	errPostponed = errors.New("the job runs later")
+	errPostponed = errors.New("the job was postponed")
 	// errRunAgain aborts an attempt and reruns its jobs immediately.
-	errRunAgain = errors.New("the jobs run again")
+	errRunAgain = errors.New("the jobs must run again")
 
-	errTooManyConflicts = resp.NewError("TRYAGAIN", "other clients change the script's keys too often")
+	errTooManyConflicts = resp.NewError("TRYAGAIN", "the script's keys are being modified too often by other clients")
 )
 
 // A jobBatch runs a group of jobs from one lane and commits them together. The jobs run

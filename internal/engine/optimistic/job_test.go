@@ -26,24 +26,25 @@ func TestOutcome_ReportsWhetherTheReplyHoldsForAllAttempts(t *testing.T) {
 		want    outcome
 		decided bool
 	}{
-		"committed":                 {steps{commit(outcomeStored)}, outcomeStored, true},
-		"needs no entry":            {steps{commit(outcomeOpen)}, outcomeOpen, true},
-		"the log refuses the reply": {steps{commit(outcomeNotStored)}, outcomeNotStored, false},
-		"error beside a commit":     {steps{fail(resp.Err("no")), commit(outcomeStored)}, outcomeFailed, false},
-		"killed":                    {steps{fail(errEnded)}, outcomeFailed, false},
-		"stored error":              {steps{failToStore, commit(outcomeStored)}, outcomeStored, true},
-		"the log refuses the error": {steps{failToStore, commit(outcomeNotStored)}, outcomeErrorToStore, false},
-		"needs the coordinator":     {steps{fail(request.ErrNeedsCoordinator)}, outcomeRefused, false},
-		"shutdown":                  {steps{fail(request.ErrShutdown)}, outcomeRefused, false},
-		"retry":                     {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
-		"retry that fails":          {steps{retry, fail(errEnded)}, outcomeStored, true},
+		"committed":                  {steps{commit(outcomeStored)}, outcomeStored, true},
+		"no log entry needed":        {steps{commit(outcomeOpen)}, outcomeOpen, true},
+		"log rejects the reply":      {steps{commit(outcomeNotStored)}, outcomeNotStored, false},
+		"error in a committed batch": {steps{fail(resp.Err("no")), commit(outcomeStored)}, outcomeFailed, false},
+		"killed":                     {steps{fail(errEnded)}, outcomeFailed, false},
+		"stored error":               {steps{failToStore, commit(outcomeStored)}, outcomeStored, true},
+		"log rejects the error":      {steps{failToStore, commit(outcomeNotStored)}, outcomeErrorToStore, false},
+		"needs the coordinator":      {steps{fail(request.ErrNeedsCoordinator)}, outcomeRefused, false},
+		"shutdown":                   {steps{fail(request.ErrShutdown)}, outcomeRefused, false},
+		"retry":                      {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
+		"retry that fails":           {steps{retry, fail(errEnded)}, outcomeStored, true},
 	} {
 		j := &job{w: &resp.Writer{Proto: 2}, session: &command.Session{Seq: 1}}
 		for _, step := range c.steps {
 			step(j)
 		}
 		if j.outcome != c.want || j.decided() != c.decided || (j.err != nil) != (c.want == outcomeRefused) {
-			t.Errorf("%s: outcome %d, decided %v, error %v; want %d and %v",
+			t.Errorf("%s: outcome = %d, isDefinitive() = %v, err = %v; want outcome %d, isDefinitive() %v, "+
+				"and an error only if rejected",
 				name, j.outcome, j.decided(), j.err, c.want, c.decided)
 		}
 	}

@@ -25,7 +25,7 @@ import (
 // errMayHaveRun is returned for a retry that cannot be executed safely. It is not stored, so the
 // client reports an unknown outcome. The error is shared and must not be modified.
 var errMayHaveRun = resp.Err(
-	"an earlier attempt may have run the script in another partition: declare one of its keys")
+	"an earlier attempt may have run the script in another partition; declare at least one of the script's keys")
 
 // keylessState holds the per-attempt state that is needed to enforce these rules.
 type keylessState struct {

@@ -96,7 +96,8 @@ func TestJob_RunsAgainAfterAConflict(t *testing.T) {
 		f.start(t, f.eval(double, "k"))
 		got := f.next()
 		if value, _ := enginetest.Lookup(f.Dataset, "k"); got != ":10" || value != "10" || attempts != 2 {
-			t.Errorf("got %q and the value %s after %d attempts, want 10 after 2", got, value, attempts)
+			t.Errorf("script returned %q and stored %s after %d attempts, want 10 after 2 attempts",
+				got, value, attempts)
 		}
 	})
 }
@@ -135,9 +136,9 @@ func TestJob_ReservesItsKeysAfterTwoConflicts(t *testing.T) {
 		}
 		f.start(t, f.eval(double, "k"))
 		if got, want := f.next(), ":6"; got != want {
-			t.Errorf("got %q, want %q: two increments, and then the script", got, want)
+			t.Errorf("script returned %q, want %q (two increments, then the doubling)", got, want)
 		}
-		suite.Eventually(t, "the reservation ends", func() bool { return !f.Reserves(rival) })
+		suite.Eventually(t, "the reservation is released", func() bool { return !f.Reserves(rival) })
 	})
 }
 
@@ -145,13 +146,14 @@ func TestJob_ChangesNothingIfItIsKilled(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		f.onPing = func() {
 			if err := f.Running.Kill(false); err != nil {
-				t.Errorf("kill the script: %v", err)
+				t.Errorf("Kill: %v", err)
 			}
 		}
 		f.start(t, f.eval(`redis.call('SET', KEYS[1], 1); redis.call('PING'); while true do end`, "k"))
 		got := f.next()
 		if _, version := enginetest.Lookup(f.Dataset, "k"); !strings.Contains(got, "killed") || version != 0 {
-			t.Errorf("got %q and a key with version %d, want an error and no key", got, version)
+			t.Errorf("killed script returned %q and left the key at version %d, want an error and no key",
+				got, version)
 		}
 	})
 }
@@ -219,11 +221,11 @@ func TestLane_DoesNotWaitForAScriptWithManyArguments(t *testing.T) {
 		other.conn.Flush()
 		synctest.Wait()
 		if value, _ := enginetest.Lookup(f.Dataset, "{lane}small"); value != "1" {
-			t.Errorf("while the large script runs, the key of another client's script is %q, want 1", value)
+			t.Errorf("while the large script is running, the key set by another client's script = %q, want 1", value)
 		}
 		close(release)
 		if got, want := f.next(), ":100000"; got != want {
-			t.Errorf("the large script returns %q, want %q", got, want)
+			t.Errorf("large script returned %q, want %q", got, want)
 		}
 		other.next()
 	})
@@ -249,7 +251,7 @@ func TestJob_KeepsItsReservationLongerForMuchData(t *testing.T) {
 		}
 		f.start(t, f.eval("redis.call('STRLEN', 'backlog') "+double, "k"))
 		if got := f.next(); !strings.Contains(got, "nothing was written") {
-			t.Errorf("a job that is merely slow returned %q, want the end of its reservation", got)
+			t.Errorf("slow job that reads little data returned %q, want an error about its expired reservation", got)
 		}
 	})
 }

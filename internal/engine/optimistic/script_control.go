@@ -31,13 +31,13 @@ const (
 )
 
 var (
-	errAbandoned = errors.New("the client has left")
-	errTooLate   = errors.New("the script or transaction was ended without a write, " +
-		"because its time was up (proxy-timeout of a node, request-timeout of a router, or the client's deadline; " +
-		"work on much data gets up to bulk-timeout more)")
-	errTooSlow = errors.New("the script or transaction was ended without a write, " +
-		"because it ran for too long while other requests waited for it " +
-		"(work on much data gets up to bulk-timeout more)")
+	errAbandoned = errors.New("the client has disconnected")
+	errTooLate   = errors.New("the script or transaction was aborted without writing anything, because it " +
+		"ran out of time (the node's proxy-timeout, the router's request-timeout, or the client's " +
+		"deadline; requests that process a lot of data are allowed up to bulk-timeout longer)")
+	errTooSlow = errors.New("the script or transaction was aborted without writing anything, because it " +
+		"ran for too long while other requests waited for it (requests that process a lot of data are " +
+		"allowed up to bulk-timeout longer)")
 )
 
 // SetTimeouts overrides how long a script may keep other requests waiting, and how long a
@@ -121,5 +121,5 @@ func (s *Scripts) log(level int, text string) {
 		script.LogDebug: slog.LevelDebug, script.LogVerbose: slog.LevelDebug,
 		script.LogNotice: slog.LevelInfo, script.LogWarning: slog.LevelWarn,
 	}
-	s.runner.Logger.Log(context.Background(), levels[level], "a script says: "+text)
+	s.runner.Logger.Log(context.Background(), levels[level], "script log: "+text)
 }

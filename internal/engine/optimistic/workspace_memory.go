@@ -31,7 +31,7 @@ const (
 	messageBytes = 96
 )
 
-var errWorkspaceFull = resp.Err("the values that a read-only user's script or transaction uses exceed 256 MiB")
+var errWorkspaceFull = resp.Err("the values used by a read-only user's script or transaction exceed 256 MiB")
 
 // jobMemory accounts for the memory that a workspace and its running script use. All sizes are in
 // bytes.

@@ -20,16 +20,16 @@ func TestAbsences_FailOnlyTheTicketsFromBeforeAChange(t *testing.T) {
 		checks := []request.Check{{Key: key, Version: ticket}}
 		a.Resolve(checks)
 		if (checks[0].Version == 0) != passes {
-			t.Errorf("%s: the version is %d", what, checks[0].Version)
+			t.Errorf("%s: version after Resolve = %d; want resolved to 0: %t", what, checks[0].Version, passes)
 		}
 	}
 	early := a.issue(key)
 	a.Revoke(&store.Change{Key: key, Event: "expired", Gone: true})
-	expect("after the sweep of an older value", early, true)
+	expect("token after an expired value is removed", early, true)
 	a.Revoke(&store.Change{Key: key, Event: "set"})
 	late := a.issue(key)
-	expect("before the change", early, false)
-	expect("after the change", late, true)
+	expect("token issued before the change", early, false)
+	expect("token issued after the change", late, true)
 	expect("a real version", 7, false)
 
 	for i := range 2 * absenceShards * absencesPerShard {
@@ -37,7 +37,7 @@ func TestAbsences_FailOnlyTheTicketsFromBeforeAChange(t *testing.T) {
 	}
 	for i := range a.shards {
 		if n := len(a.shards[i].valid); n > absencesPerShard {
-			t.Fatalf("a shard has %d tickets", n)
+			t.Fatalf("shard %d holds %d tokens, want at most %d", i, n, absencesPerShard)
 		}
 	}
 	expect("forgotten", late, true)

@@ -224,7 +224,7 @@ func (l *longRead) whyStop() error {
 	case l.service.Ctx.Err() != nil, client.Closed.Load():
 		return dataset.ErrShuttingDown
 	case client.HungUp.Load() && time.Since(l.began) > hangUpTimeout:
-		return resp.Errf("the read was ended, because the client has closed the connection")
+		return resp.Errf("the read was canceled because the client closed the connection")
 	case l.bundled && time.Since(l.began) > request.MaxBundleTime:
 		return command.ErrWorkLimit
 	}

@@ -61,7 +61,7 @@ func (f *replica) startNative(t *testing.T) {
 	r := f.get(wire.Linearizable)
 	r.Native = true
 	if !f.reader.Read(r, f.client.Route(r), enginetest.NewReply()) {
-		t.Fatal("a read was answered before its barrier")
+		t.Fatal("Read replied before the barrier completed, want the read deferred")
 	}
 }
 
@@ -71,11 +71,11 @@ func TestReplicaReader_LooksAtTheKeysOnlyAfterTheBarrier(t *testing.T) {
 		f.startNative(t)
 		enginetest.Write(t, f.data, "SET k new")
 		if len(f.client.Delivered) > 0 {
-			t.Fatal("the reply was delivered before the barrier")
+			t.Fatal("the reply was delivered before the barrier completed")
 		}
 		f.waiters[0].Done()
 		if got, want := text(f.client.Next()), "$3 new"; got != want {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("GET k = %q, want the value written while the read was waiting, %q", got, want)
 		}
 	})
 }
@@ -93,7 +93,7 @@ func TestReplicaReader_SharesABarrierOnlyWithinOneInput(t *testing.T) {
 		f.waiters[0].Failed(&partition.NotLeaderError{Addr: "leader:1", RedisClusterAddr: "leader:1"})
 		for range 2 {
 			if _, moved := errors.AsType[*request.MovedError](f.client.Next().Err); !moved {
-				t.Error("a read behind a failed barrier was not redirected")
+				t.Error("a read whose barrier failed did not return a MovedError")
 			}
 		}
 		f.waiters[1].Done()
@@ -109,16 +109,16 @@ func TestReplicaReader_LetsARESPCommandWaitInItsInput(t *testing.T) {
 		r := f.get(wire.Linearizable)
 		out := enginetest.NewReply()
 		if f.reader.ReadOneKey(r, f.client.Route(r), out) || out.Err != request.ErrReadBarrierPending {
-			t.Fatalf("got %q, want ErrReadBarrierPending", text(out))
+			t.Fatalf("ReadOneKey before the barrier = %q, want ErrReadBarrierPending", text(out))
 		}
 		f.reader.AwaitBarriers(f.client.Defer())
 		if len(f.client.Delivered) > 0 {
-			t.Fatal("AwaitBarriers has ended before the barrier")
+			t.Fatal("AwaitBarriers completed its reply before the barrier completed")
 		}
 		f.waiters[0].Done()
 		f.client.Next()
 		if got, want := do(f.client, f.reader.ReadOneKey, r), "$3 old"; got != want || len(f.waiters) != 1 {
-			t.Errorf("got %q after %d barriers, want %q after 1", got, len(f.waiters), want)
+			t.Errorf("retried GET = %q after %d barriers, want %q after 1", got, len(f.waiters), want)
 		}
 	})
 }
@@ -144,7 +144,7 @@ func TestReplicaReader_SessionReadsIncludeTheClientsOwnWrites(t *testing.T) {
 		f.reader.NoteSeen(f.data.Partition([]byte("k")))
 		do(f.client, f.reader.Read, f.get(wire.SessionReads))
 		if _, written := enginetest.Lookup(f.data, "k"); f.arg < written {
-			t.Errorf("the read has asked for log index %d, want at least %d", f.arg, written)
+			t.Errorf("the read required log index %d, want at least %d", f.arg, written)
 		}
 	})
 }

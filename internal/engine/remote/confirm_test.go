@@ -45,7 +45,8 @@ func TestConfirm_RefusesAListingFromBeforeASplit(t *testing.T) {
 		answer := exchange.NewReader(out)
 		answer.Number() // skip the index
 		if refused := answer.Bool(); refused != wantRefused {
-			t.Errorf("a coordinator that knows %d partitions: refused is %v", partitions, refused)
+			t.Errorf("coordinator that knows of %d partitions: allChanged = %v, want %v",
+				partitions, refused, wantRefused)
 		}
 	}
 }
@@ -84,16 +85,16 @@ func TestConfirmation_ToleratesOnlyBusyKeysThatShowOneMoment(t *testing.T) {
 		"two busy keys at two indexes":     {first, attempt(20, "ab", a(15, 0), b(21), x(7)), false},
 		"one of two busy keys is absent":   {first, attempt(20, "ab", a(15, 0), b(0), x(7)), false},
 		"no earlier attempt":               {nil, first, false},
-		"a replica behind the barrier":     {first, attempt(19, "a", a(15, 0), b(6), x(7)), false},
+		"replica behind the first barrier": {first, attempt(19, "a", a(15, 0), b(6), x(7)), false},
 		"another partition was written":    {first, attempt(20, "a", a(15, 0), b(6), x(15)), false},
 		"another partition is busy":        {first, attempt(20, "ax", a(15, 0), b(6), x(7)), false},
 		"a key was not read before":        {attempt(10, "a", a(5, 0), b(6)), attempt(20, "a", a(15, 0), b(6), x(0)), false},
 		"expired by the leader's clock":    {first, attempt(20, "a", a(15, clock-1), b(6), x(7)), false},
-		"expired only by this node's":      {first, attempt(20, "a", a(0, clock+1), b(6), x(7)), false},
+		"expired only by the local clock":  {first, attempt(20, "a", a(0, clock+1), b(6), x(7)), false},
 		"a split between the two attempts": {first, afterSplit, false},
 	} {
 		if got := c.second.ShowsOneMoment([]string{"a", "b", "x"}, c.earlier); got != c.want {
-			t.Errorf("%s: ShowsOneMoment returned %v, want %v", name, got, c.want)
+			t.Errorf("%s: IsConsistent() = %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -18,8 +18,8 @@ const LargeMoveBytes = 1 << 20
 
 // ErrValueTooLarge is returned for a request that would move too large a value between partitions.
 // It is shared and must not be modified.
-var ErrValueTooLarge = resp.Err("a value is too large to change its partition, and nothing was written; " +
-	"give the keys of the request a common hash tag, as in {a}from and {a}to")
+var ErrValueTooLarge = resp.Err("a value is too large to move to another partition, and nothing was " +
+	"written; give the keys of the request a common hash tag, as in {a}from and {a}to")
 
 // Move calls encode to build the log entry that stores value in another partition. It returns
 // ErrValueTooLarge if the entry would not fit in a log record. A value larger than maxValueBytes is

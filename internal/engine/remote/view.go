@@ -60,7 +60,7 @@ func (c *Client) exchange() *exchange.Exchange { return c.data.Node.Transactions
 
 // ErrStalled is returned by a View if a partition did not reply in time. Use View.DelayOf to find
 // out which partition is stalled.
-var ErrStalled = errors.New("a partition does not answer")
+var ErrStalled = errors.New("a partition is not responding")
 
 // View provides access to the cluster's partitions for one attempt to run a batch of jobs. It is
 // reused for later attempts, and it is not safe for concurrent use.

@@ -15,11 +15,11 @@ func TestView_DoesNotReadAReplicaThatIsBehindItsReservation(t *testing.T) {
 	empty := new(partition.Partition)
 	view := client.NewView(nil)
 	if !view.catchUp(empty) {
-		t.Fatal("the replica is refused without a reservation")
+		t.Fatal("catchUp without a reservation = false, want true")
 	}
 	view.stateOf(0).reservedAt = 7
 	client.replicas[0].lowWatermark.Store(0) // simulate a late reply to a probe
 	if view.catchUp(empty) {
-		t.Error("the replica at index 0 is read under a reservation at index 7")
+		t.Error("catchUp for a replica at index 0 and a reservation at index 7 = true, want false")
 	}
 }

@@ -23,9 +23,9 @@ const (
 // ErrTooLong is returned for a job whose reservation has expired. It is shared and must not be
 // modified.
 var ErrTooLong = resp.Errf(
-	"nothing was written: other writes wait for a script or transaction that lists keys or that meets "+
-		"conflicts, so it has to end within %v (%v if it delays writes to other keys, or its user may only read); "+
-		"work on much data gets up to bulk-timeout more",
+	"nothing was written: a script or transaction that lists keys or runs into conflicts blocks other "+
+		"writes, so it must finish within %v (%v if it delays writes to other keys or its user is "+
+		"read-only); work on large amounts of data is allowed up to bulk-timeout longer",
 	Longest, Brief)
 
 // Table holds the reservations on one node. It is safe for concurrent use.

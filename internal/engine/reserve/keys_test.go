@@ -28,18 +28,20 @@ func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
 	late := reserve(r, "b")
 	apart := reserve(r, "c")
 	if !first.Granted() || both.Granted() || late.Granted() || !apart.Granted() {
-		t.Fatal("only the first one and the one with other keys must be granted")
+		t.Fatalf("granted: first %t, both %t, late %t, apart %t; want only first and apart",
+			first.Granted(), both.Granted(), late.Granted(), apart.Granted())
 	}
 	if r.OwnerOf([]byte("b"), nil) != nil {
-		t.Error("a reservation that waits has stopped a write")
+		t.Error("OwnerOf(b) returned a reservation that is still waiting, want nil")
 	}
 	first.Release()
 	if !both.Granted() || late.Granted() {
-		t.Fatal("the second one was overtaken")
+		t.Fatalf("after releasing the first reservation, granted: both %t, late %t; want true and false",
+			both.Granted(), late.Granted())
 	}
 	both.Release()
 	if !late.Granted() {
-		t.Error("the last one was not granted")
+		t.Error("the last reservation was not granted after the earlier ones were released")
 	}
 }
 
@@ -50,7 +52,7 @@ func TestKeys_LeaveAPauseForWritesThatHaveWaited(t *testing.T) {
 	second := reserve(r, "a")
 	first.since = first.since.Add(-held)
 	if r.OwnerOf([]byte("a"), nil) != first {
-		t.Fatal("the write did not have to wait")
+		t.Fatal("OwnerOf(a) did not return the first reservation")
 	}
 	released := time.Now()
 	first.Release()
@@ -58,6 +60,6 @@ func TestKeys_LeaveAPauseForWritesThatHaveWaited(t *testing.T) {
 		runtime.Gosched()
 	}
 	if pause := second.since.Sub(released); pause < held/4 {
-		t.Errorf("the pause was %v", pause)
+		t.Errorf("the second reservation was granted %v after the release, want at least %v", pause, held/4)
 	}
 }

@@ -259,7 +259,7 @@ func (x *localIndex) conditions() failure {
 
 // giveUp makes searches fail with an OOM error. If x.failure is set, it also frees the index.
 func (x *localIndex) giveUp() {
-	x.obstacle = resp.Errorf("OOM", "index %s is incomplete, because it does not fit into memory-limit: "+
+	x.obstacle = resp.Errorf("OOM", "index %s is incomplete because it does not fit within memory-limit: "+
 		"delete keys, drop an index, or raise the limit", x.name)
 	if x.failure != nil && x.replicas != nil {
 		x.stopTrackers()

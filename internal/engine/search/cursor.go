@@ -28,7 +28,7 @@ const cursorTimeout = 2 * time.Second
 var (
 	errCursorRead   = resp.NewError("Cursor", "not found")
 	errCursorDelete = resp.NewError("Cursor", "does not exist")
-	errCursorNode   = resp.NewError("Cursor", "not found: its node does not answer, so run the query again")
+	errCursorNode   = resp.NewError("Cursor", "not found: its node is not responding, so run the query again")
 )
 
 // cursorRead holds the state of one FT.CURSOR command.

@@ -54,7 +54,7 @@ func inBothModes(t *testing.T, test func(fixture)) {
 				cancel()
 				s.Close()
 				if bytes := data.Memory.IndexBytes(); bytes != 0 {
-					t.Errorf("%d bytes of indexes are counted after Close, want none", bytes)
+					t.Errorf("IndexBytes() after Close = %d, want 0", bytes)
 				}
 			}()
 			test(fixture{t, s, x})
@@ -109,7 +109,7 @@ func (f fixture) expect(want string) {
 	f.Helper()
 	var got string
 	if err := f.query(f.Context(), func(documents func() string) { got = documents() }); err != nil || got != want {
-		f.Errorf("the documents are %.200q (error: %v), want %q", got, err, want)
+		f.Errorf("documents = %.200q (error: %v), want %q", got, err, want)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestQuery_KeepsItsTimeoutBehindASlowQuery(t *testing.T) {
 			ctx, cancel := context.WithTimeout(f.Context(), 20*time.Millisecond)
 			defer cancel()
 			if err := f.query(ctx, func(func() string) {}); err != errTimeout {
-				f.Errorf("a query that needs a new cut has ended with %v, want %v", err, errTimeout)
+				f.Errorf("a query that needs a new cut returned %v, want %v", err, errTimeout)
 			}
 		})
 		if err != nil {
@@ -172,7 +172,7 @@ func TestLoad_FailsTheSearchIfADocumentIsMissing(t *testing.T) {
 		r.barrier = new(barrier)
 		err := f.query(f.Context(), func(func() string) { r.Load("doc:a", func(index.Document) {}) })
 		if err != nil || !strings.Contains(fmt.Sprint(r.Err), `"doc:a" is in the index, but cannot be read`) {
-			f.Errorf("Load has set the error %v (query: %v), want one that names the document", r.Err, err)
+			f.Errorf("Load set the error %v (query error: %v), want an error that names the document", r.Err, err)
 		}
 	})
 }
@@ -180,11 +180,11 @@ func TestLoad_FailsTheSearchIfADocumentIsMissing(t *testing.T) {
 func TestMeter_EndsTheSearchOfAClosedConnection(t *testing.T) {
 	m := &meter{ctx: t.Context(), limits: command.Limits{Work: math.MaxInt64}, client: new(request.ClientState)}
 	if err := m.spend(checkInterval); err != nil {
-		t.Fatalf("spend failed with %v while the connection was open", err)
+		t.Fatalf("spend on an open connection = %v, want nil", err)
 	}
 	m.client.Closed.Store(true)
 	if m.spend(checkInterval) == nil {
-		t.Error("spend has succeeded after the connection was closed, want an error")
+		t.Error("spend after the connection was closed = nil, want an error")
 	}
 }
 
@@ -228,7 +228,8 @@ func TestQuery_LetsOthersPassAndKeepsItsCut(t *testing.T) {
 		})
 		words := strings.Fields(string(w.Buf))
 		if err != nil || loads != 3 || !slices.Contains(words, "7") || !slices.Contains(words, "70") {
-			f.Errorf("the report is %q after %d loads (error: %v), want the sums 7 and 70", w.Buf, loads, err)
+			f.Errorf("aggregation returned %q after %d loads (error: %v), want the sums 7 and 70 after 3 loads",
+				w.Buf, loads, err)
 		}
 	})
 }
@@ -238,11 +239,11 @@ func TestQuery_IsDiscardedIfItsTableIsReplaced(t *testing.T) {
 		f.write("HSET doc:a n 1")
 		table := f.service.data.Partition([]byte("doc:a")).Table
 		if err := f.query(f.Context(), func(func() string) { table.Clear() }); err != errRetry {
-			f.Errorf("the query has ended with %v, want %v", err, errRetry)
+			f.Errorf("query on a replaced table returned %v, want %v", err, errRetry)
 		}
 		f.expect("")
 		if n := f.index.status.Load().Documents; n != 0 {
-			f.Errorf("the index has %d documents, want none", n)
+			f.Errorf("the index has %d documents, want 0", n)
 		}
 	})
 }
@@ -259,9 +260,9 @@ func TestQuery_FailsWithIndexingUntilTheIndexIsComplete(t *testing.T) {
 		f.index.attachAll()
 		f.index.attach(f.index.replicas[0])
 		f.index.publish()
-		err := f.query(late, func(func() string) { f.Error("the query has run on an incomplete index") })
+		err := f.query(late, func(func() string) { f.Error("the query ran on an incomplete index") })
 		if err == nil || !strings.HasPrefix(err.Error(), "INDEXING") {
-			f.Errorf("the query has ended with %v, want INDEXING", err)
+			f.Errorf("query on an incomplete index returned %v, want an INDEXING error", err)
 		}
 		f.index.endTurn()
 		err = f.query(f.Context(), func(all func() string) {
@@ -296,13 +297,13 @@ func TestIndex_StandsInWhileItsSparseMemoryIsReplaced(t *testing.T) {
 		full := current()
 		for i := range documents {
 			if i == documents/2 && current() != full {
-				f.Error("the index was replaced when it was still half full")
+				f.Error("the index was replaced while it was still half full")
 			}
 			f.write("HDEL %s n", name(i))
 		}
 		f.index = current()
 		if f.index == full {
-			f.Fatal("the index still has the memory of the deleted documents")
+			f.Fatal("the index was not replaced after almost all its documents were deleted")
 		}
 		// Freeze the new index at the start of a long build.
 		f.index.takeTurn(f.Context())
@@ -318,7 +319,7 @@ func TestIndex_StandsInWhileItsSparseMemoryIsReplaced(t *testing.T) {
 			return nil
 		})
 		if err != nil || used != full {
-			f.Errorf("the query has not used the old index (error: %v)", err)
+			f.Errorf("query used the old index: %t (error: %v), want true and no error", used == full, err)
 		}
 	})
 }
@@ -387,7 +388,7 @@ func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
 			for args, kind := range requests {
 				reply, overtook := f.run(kind, args)
 				if !overtook {
-					f.Errorf("%s has not overtaken the slow query: %q", args, reply)
+					f.Errorf("%s did not overtake the slow query; reply: %q", args, reply)
 				}
 				during[args] = reply
 			}
@@ -395,7 +396,7 @@ func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
 				f.write("HSET many:%d n unfit", i)
 			}
 			if reply, _ := f.run(rows.Search, "*"); reply != errTimeout.Error() {
-				f.Errorf("after too many writes, a search returned %.100q; want it to wait", reply)
+				f.Errorf("search after too many writes for a delta returned %.100q, want a timeout", reply)
 			}
 			return err
 		})
@@ -404,7 +405,8 @@ func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
 		}
 		for args, kind := range requests {
 			if after, overtook := f.run(kind, args); after != during[args] || overtook {
-				f.Errorf("%s returned\n%q beside the slow query, and\n%q after it", args, during[args], after)
+				f.Errorf("%s returned\n%q during the slow query and\n"+
+					"%q after it; want identical replies, the second without overtaking", args, during[args], after)
 			}
 		}
 	})
@@ -458,7 +460,7 @@ func TestBuild_OfANewReplicaEndsDespiteSlowQueries(t *testing.T) {
 			time.Sleep(verySlowRead / 2)
 		}
 		if status := x.status.Load(); status.isBuilding() {
-			f.Errorf("the scan has found only %d documents", status.Documents)
+			f.Errorf("the build is unfinished, with only %d documents indexed; want it complete", status.Documents)
 		}
 	})
 }
@@ -469,7 +471,7 @@ func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
 		slots := x.data.Slots.Load()
 		arriving := slots.Of([]byte("doc:a"))
 		if slots.Of([]byte("doc:b")) == arriving {
-			f.Fatal("the test needs two partitions")
+			f.Fatal("doc:a and doc:b are in the same partition, but the test needs them in different partitions")
 		}
 		f.write("HSET doc:a n 1")
 		f.write("HSET doc:b n 2")
@@ -483,15 +485,16 @@ func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
 		f.startPartialBuild(arriving)
 		nothing := func() error { return nil }
 		if err := others.atCut(f.Context(), nothing); err != nil {
-			f.Errorf("a search of the other partitions fails: %v", err)
+			f.Errorf("search of the other partitions returned %v, want success", err)
 		}
 		if err := all.atCut(f.Context(), nothing); !isUnfinished(err) {
-			f.Errorf("a search of all partitions returns %v, want INDEXING", err)
+			f.Errorf("search of all partitions returned %v, want an INDEXING error", err)
 		}
 		for x.maintain(f.Context()) {
 		}
 		if x.pinned {
-			f.Error("searches of the new replica may use a cut that is older than its scan")
+			f.Error("pinned = true after the scan, want false, so that searches cannot use a cut that " +
+				"predates the scan")
 		}
 		f.expect("doc:a=1 doc:b=2")
 	})

@@ -34,9 +34,9 @@ const (
 // These errors abort the current round, after which the search starts another.
 var (
 	errRetry     error = wire.NewError(wire.Unavailable, "a partition cannot be searched now")
-	errConflict        = errors.New("a transaction across partitions has changed documents")
-	errOtherPage       = errors.New("the page of a cursor needs other documents")
-	errDeclined        = errors.New("the index of a node is not complete")
+	errConflict        = errors.New("a cross-partition transaction has changed documents")
+	errOtherPage       = errors.New("the cursor's page needs other documents")
+	errDeclined        = errors.New("a node's index is not complete")
 )
 
 // errTimeout is returned to clients. It is shared and must not be modified.

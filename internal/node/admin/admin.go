@@ -87,19 +87,19 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 	case wire.AdminStatus:
 		return json.Marshal(a.Status(ctx))
 	case wire.AdminDrain:
-		return a.change(ctx, &meta.Drain{Node: node}, "its replicas and leaders move to other nodes")
+		return a.change(ctx, &meta.Drain{Node: node}, "its replicas and leaderships will move to other nodes")
 	case wire.AdminUndrain:
 		return a.change(ctx, &meta.Undrain{Node: node}, "it can hold replicas and lead again")
 	case wire.AdminRemove:
-		message := "it stops being a member when its replicas are on other nodes"
+		message := "it will leave the cluster once its replicas have moved to other nodes"
 		if r.Force {
-			message = "other nodes get new replicas in its place"
+			message = "its replicas will be rebuilt on other nodes"
 		}
 		return a.change(ctx, &meta.Remove{Node: node, Force: r.Force}, message)
 	case wire.AdminRebalance:
 		return a.change(ctx, &meta.RequestRebalance{}, "")
 	case wire.AdminPause:
-		return a.change(ctx, &meta.Pause{}, "no more replicas are moved")
+		return a.change(ctx, &meta.Pause{}, "no more replicas will be moved")
 	case wire.AdminResume:
 		return a.change(ctx, &meta.Resume{}, "")
 	case wire.AdminTransfer:
@@ -208,7 +208,7 @@ func (a *Executor) claimArchive(ctx context.Context, r *wire.AdminRequest) error
 		return nil
 	}
 	if a.Archive == nil {
-		return wire.NewError(wire.Unsupported, "archive: this node cannot keep one")
+		return wire.NewError(wire.Unsupported, "archive: this node does not support archiving")
 	}
 	if err := a.Archive.Claim(ctx, r.Value); err != nil {
 		return wire.NewError(wire.InvalidArgument, "archive: "+err.Error())
@@ -219,15 +219,16 @@ func (a *Executor) claimArchive(ctx context.Context, r *wire.AdminRequest) error
 // errOnlyPartition guards against accidentally splitting a cluster that was deliberately created
 // with one partition to make multi-key operations fast.
 var errOnlyPartition = wire.NewError(wire.InvalidArgument,
-	"the cluster has one partition. After a split, transactions and scripts on keys without a common "+
-		"{tag} are slower, for ever. To split it all the same, use --force")
+	"the cluster has only one partition. A split permanently slows down transactions and scripts on keys "+
+		"without a common {tag}. To split it anyway, use --force")
 
 // split proposes splitting a partition at the middle of its slot range.
 func (a *Executor) split(ctx context.Context, partition int, force bool) ([]byte, error) {
 	view := a.Meta.View()
 	slots := view.Slots()
 	if partition >= slots.Len() {
-		return nil, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", slots.Len()-1)
+		return nil, wire.Errorf(wire.InvalidArgument, "no such partition: the cluster has partitions 0 to %d",
+			slots.Len()-1)
 	}
 	if slots.Len() == 1 && !force {
 		return nil, errOnlyPartition

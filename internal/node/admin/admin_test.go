@@ -48,11 +48,11 @@ func TestExecute_RequestsBecomeCommandsOfTheMetaGroup(t *testing.T) {
 		} {
 			reply, err := a.Execute(t.Context(), []byte(c.request))
 			if got := fmt.Sprintf("%s %v", reply, err); !strings.Contains(got, c.want) {
-				t.Errorf("%s: %s, want %s", c.request, got, c.want)
+				t.Errorf("Execute(%s) = %s, want it to contain %s", c.request, got, c.want)
 			}
 		}
 		if view := r.View(); !view.Paused || view.Setting(metagroup.SettingArchive) != "" {
-			t.Errorf("paused: %v; settings: %v", view.Paused, view.Settings)
+			t.Errorf("Paused = %v and Settings = %v, want true and no archive setting", view.Paused, view.Settings)
 		}
 	})
 }

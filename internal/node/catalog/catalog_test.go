@@ -42,16 +42,16 @@ func TestLibraries_ChangeNeedsTheCurrentRevisionAndCountsOncePerWrite(t *testing
 			first := []meta.Library{{Name: "first", Code: []byte("1")}}
 			second := []meta.Library{{Name: "second", Code: []byte("2")}}
 			if l.SetBy(ctx, write) {
-				t.Errorf("%s: the write is done before it was made", name)
+				t.Errorf("%s: SetBy() = true before Set, want false", name)
 			}
 			if err := l.Set(ctx, write, nil, first, false); err != nil || !l.SetBy(ctx, write) {
-				t.Errorf("%s: the first change: %v", name, err)
+				t.Errorf("%s: first Set() = %v, want nil and SetBy() to be true afterward", name, err)
 			}
 			if err := l.Set(ctx, nil, nil, second, false); !errors.Is(err, ErrLibrariesChanged) {
-				t.Errorf("%s: a change of an earlier revision: %v", name, err)
+				t.Errorf("%s: Set with a stale revision = %v, want ErrLibrariesChanged", name, err)
 			}
 			if err := l.Set(ctx, nil, nil, second, true); !errors.Is(err, standby.ErrNotStandby) {
-				t.Errorf("%s: a replayed change: %v", name, err)
+				t.Errorf("%s: replayed Set = %v, want ErrNotStandby", name, err)
 			}
 			if now, err := l.Get(ctx); err != nil || len(now.All) != 1 || now.All[0].Name != "first" {
 				t.Errorf("%s: Get() = %+v, %v; want only the library \"first\"", name, now, err)
@@ -77,7 +77,8 @@ func TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult(t *testing.T) {
 		for _, document := range []string{"first", "too late"} {
 			swapped, err := u.SwapUsers(t.Context(), seen, document)
 			if err != nil || swapped != (document == "first") || published.document != "first" {
-				t.Errorf("%s: swapped %v, %v; published %q", document, swapped, err, published.document)
+				t.Errorf(`SwapUsers(%s) = %v, %v with %q published; want only "first" to be swapped and published`,
+					document, swapped, err, published.document)
 			}
 		}
 	})
@@ -91,7 +92,8 @@ func TestVersions_OffsetNeverFallsAndIsStoredInTheMetaGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 		if v.Raise(t.Context(), wire.MaxVersionOffset+1) == nil || v.VersionOffset() != 1<<40 || r.View().VersionOffset() != 1<<40 {
-			t.Errorf("the offset is %d, and %d in the meta state", v.VersionOffset(), r.View().VersionOffset())
+			t.Errorf("offset = %d on the node and %d in the meta state, want 1<<40 for both and an error "+
+				"for raising it too far", v.VersionOffset(), r.View().VersionOffset())
 		}
 	})
 }

@@ -20,7 +20,7 @@ import (
 
 // ErrLibrariesChanged is returned by Set if another client has changed the libraries since the
 // caller read them.
-var ErrLibrariesChanged = errors.New("the function libraries have changed meanwhile")
+var ErrLibrariesChanged = errors.New("the function libraries were changed concurrently")
 
 // Libraries stores the function libraries that clients load with FUNCTION LOAD. They are part of
 // the meta group's state, so they are replicated to every node. Libraries is safe for concurrent

@@ -18,7 +18,7 @@ type Scripts struct {
 }
 
 var errScriptsUnconfirmed = wire.NewError(wire.Unavailable,
-	"this node cannot reach a majority of the nodes, which keep the scripts")
+	"this node cannot reach a majority of the nodes that store the scripts")
 
 // Source looks up a script by its digest in this node's replica of the meta group.
 func (s *Scripts) Source(digest string) (source []byte, stored bool) {

@@ -34,7 +34,7 @@ type Users struct {
 }
 
 var errUsersUnconfirmed = wire.NewError(wire.Unavailable,
-	"no majority of the nodes confirms the current users; nothing was changed")
+	"cannot confirm the current users with a majority of the nodes; nothing was changed")
 
 // SyncUsers brings this node's users up to date with a linearizable read of the meta group.
 //
@@ -89,7 +89,8 @@ func (u *Users) SwapUsers(ctx context.Context, seen uint64, document string) (sw
 	defer cancel()
 	result, err := u.Meta.Propose(ctx, &meta.SetUsers{Document: document, Seen: seen})
 	if err != nil {
-		return false, wire.NewError(wire.UnknownOutcome, "the users may still change: "+err.Error())
+		return false, wire.NewError(wire.UnknownOutcome, "the change to the users may "+
+			"still take effect: "+err.Error())
 	}
 	u.Publish()
 	switch result.Code {

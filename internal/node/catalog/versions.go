@@ -12,7 +12,8 @@ import (
 )
 
 // errVersionOffset is shared between callers and must not be modified.
-var errVersionOffset = wire.NewError(wire.InvalidArgument, "the versions of keys would be too close to 2^53")
+var errVersionOffset = wire.NewError(wire.InvalidArgument, "the version offset would bring key versions "+
+	"too close to 2^53")
 
 // Versions tracks the version offset. The version of a key that clients see is the index of the log
 // entry that wrote it plus this offset. A restore raises the offset, so that no key is given a

@@ -105,11 +105,11 @@ func (in *inspection) identity() (known bool, err error) {
 	path := in.file(manifestFile)
 	exists, err := Exists(in.fs, in.dir)
 	if err != nil {
-		in.addUnusable(path, err, restore+", or name the right directory")
+		in.addUnusable(path, err, restore+", or specify the correct directory")
 		return false, nil
 	}
 	if !exists {
-		in.note("", "the directory has no data; a server would create a new node in it")
+		in.note("", "the directory contains no data; a server would create a new node in it")
 		return false, nil
 	}
 	m, err := readManifest(in.fs, path)
@@ -118,7 +118,7 @@ func (in *inspection) identity() (known bool, err error) {
 		in.addUnusable(path, err, useNewerVersion)
 		return false, nil
 	case errors.Is(err, ErrDamaged):
-		in.addUnusable(path, err, restore+"; the file never changes, so any copy is correct")
+		in.addUnusable(path, err, restore+"; the file never changes, so any copy will do")
 		return false, nil
 	case err != nil:
 		return false, inDir(in.dir, err)
@@ -139,7 +139,7 @@ func (in *inspection) readWatermarks() (err error) {
 	case errors.Is(err, ErrDamaged):
 		in.add(Finding{
 			Severity: SevRepairable, File: path, What: err.Error(),
-			Repair: []string{"move it to " + damagedDir + "/; the next snapshot makes a new one"},
+			Repair: []string{"move it to " + damagedDir + "/; the next snapshot recreates it"},
 		}, in.moveAside(path), in.markHadPeers)
 	case err != nil:
 		return err
@@ -196,7 +196,7 @@ func (in *inspection) ours(info snapshot.Info) error {
 		return nil
 	}
 	return &snapshot.FileError{Path: info.Path, Offset: 40, Kind: snapshot.ErrForeign,
-		Reason: fmt.Sprintf("it is of cluster %x with %d partitions", info.Cluster, info.Partitions)}
+		Reason: fmt.Sprintf("it belongs to cluster %x with %d partitions", info.Cluster, info.Partitions)}
 }
 
 func (in *inspection) noteSnapshot(file, info snapshot.Info, err error) {
@@ -224,16 +224,17 @@ func (in *inspection) unknownFiles() error {
 		IndexesFile, dictionaryFile,
 	}
 	if _, err := (&Dir{fs: in.fs, path: in.dir}).UsersRecord(); err != nil {
-		in.note(in.file(usersFile), "damaged; no data is lost, but an edit of the users file needs ACL LOAD")
+		in.note(in.file(usersFile), "corrupt; no data is lost, but edits to the users file take effect "+
+			"only after ACL LOAD")
 	}
 	for _, name := range names {
 		if !slices.Contains(ours, strings.TrimSuffix(name, ".tmp")) {
-			in.note(in.file(name), "not a file of VegaDB; ignored")
+			in.note(in.file(name), "not a VegaDB file; ignored")
 		}
 	}
 	if kept, err := in.fs.List(in.file(damagedDir)); err == nil && len(kept) > 0 {
-		in.note(in.file(damagedDir), fmt.Sprintf("%d damaged files: %s; a server adds files until there are %d; "+
-			"remove them when you no longer need them", len(kept), someOf(kept), MaxDamaged))
+		in.note(in.file(damagedDir), fmt.Sprintf("%d corrupt files: %s; a server stops adding files here "+
+			"at %d; remove them when you no longer need them", len(kept), someOf(kept), MaxDamaged))
 	}
 	for _, sub := range []string{logDir, snapshotsDir} {
 		names, err := in.fs.List(in.file(sub))
@@ -244,9 +245,9 @@ func (in *inspection) unknownFiles() error {
 			path := in.file(sub, name)
 			switch {
 			case strings.Contains(name, ".bad"), strings.HasSuffix(name, ".cut"):
-				in.note(path, "moved aside earlier because it was damaged; remove it when you no longer need it")
+				in.note(path, "moved aside earlier because it was corrupt; remove it when you no longer need it")
 			case strings.HasSuffix(name, ".tmp"):
-				in.note(path, "unfinished; a server removes it at start")
+				in.note(path, "unfinished; a server removes it at startup")
 			}
 		}
 	}

@@ -72,8 +72,9 @@ func (in *inspection) log() error {
 	}
 	in.report.Log = LogState{Segments: rep.Segments, Bytes: rep.Bytes, Records: rep.Records, TornBytes: rep.TornBytes}
 	if rep.TornBytes > 0 {
-		in.note(dir, fmt.Sprintf("%d bytes after the last complete batch: an incomplete write from a crash, "+
-			"never acknowledged as durable; the next start removes them", rep.TornBytes))
+		in.note(dir, fmt.Sprintf("%d bytes follow the last complete log batch: a write that was "+
+			"interrupted by a crash and never acknowledged as durable; the next startup removes them",
+			rep.TornBytes))
 	}
 	// Replay the records before the corruption, because the possible repairs depend on which groups
 	// are affected.
@@ -86,19 +87,19 @@ func (in *inspection) log() error {
 
 // startEmpty is the advice for a cluster member that has lost acknowledged writes or votes. If it
 // continued under its old identity, it could vote or acknowledge twice.
-const startEmpty = "start the node with a new, empty --data-dir and --join: it gets a new " +
-	"identity and copies its data from the other nodes; then remove the old node from the cluster"
+const startEmpty = "start the node with a new, empty --data-dir and --join, so that it gets a new identity " +
+	"and copies its data from the other nodes; then remove the old node from the cluster"
 
 // letOthersReplace is the advice for a replica whose only problem is corrupt snapshots.
-const letOthersReplace = "start the node with its peers: they replace this replica " +
-	"if a majority of its group is healthy; until then none of its data is deleted"
+const letOthersReplace = "start the node together with its peers, which replace this replica if a majority " +
+	"of its group is healthy; none of its data is deleted until then"
 
 // noLog handles a log that has no segments, which is normal only in a new directory.
 func (in *inspection) noLog(dir string) {
 	f := Finding{
 		Severity: SevDamaged,
 		File:     dir,
-		What:     "the log is missing: " + watermarksFile + " or a snapshot proves that there was one",
+		What:     "the log is missing: " + watermarksFile + " or a snapshot shows that it once existed",
 	}
 	switch {
 	case !in.inUse:
@@ -109,7 +110,7 @@ func (in *inspection) noLog(dir string) {
 	default:
 		f.Repair = []string{"create a new, empty log"}
 		f.Lost = "all writes that are not in a snapshot"
-		f.Advice = "restore " + logDir + " from a copy if you have one; then nothing is lost"
+		f.Advice = "restore " + logDir + " from a copy if you have one, so that nothing is lost"
 		in.add(f, in.beginLog(dir))
 	}
 }
@@ -134,7 +135,7 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 		Severity: SevDamaged,
 		File:     damage.File,
 		Offset:   damage.Offset,
-		What:     "the log is damaged: " + damage.Reason,
+		What:     "the log is corrupt: " + damage.Reason,
 	}
 	if in.hadPeers() {
 		f.Advice = startEmpty
@@ -146,8 +147,8 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 		return err
 	}
 	f.Repair = dryRun.Actions
-	f.Lost = "all later writes that are not in a snapshot; the bytes stay in files ending in .cut"
-	f.Advice = "restore the file from a copy if you have one; then nothing is lost"
+	f.Lost = "all later writes that are not in a snapshot; the removed bytes are kept in files ending in .cut"
+	f.Advice = "restore the file from a copy if you have one, so that nothing is lost"
 	in.add(f, func(fs vfs.FS) error {
 		_, err := wal.Repair(fs, dir, false)
 		return err
@@ -212,12 +213,13 @@ func (in *inspection) replay(dir string) error {
 	})
 	for _, group := range slices.Sorted(maps.Keys(strays)) {
 		in.add(Finding{Severity: SevDamaged, File: dir, Group: group,
-			What: fmt.Sprintf("%d records of group %d, which a directory of %d partitions does not have",
+			What: fmt.Sprintf("%d records belong to group %d, which cannot exist in a directory with %d partitions",
 				strays[group], group, in.manifest.Partitions),
-			Advice: "check whether the log, or " + manifestFile + ", came here from another directory"})
+			Advice: "check whether the log or " + manifestFile + " was copied here from another directory"})
 	}
 	if err == nil {
-		return errors.Join(errors.New("internal error: opening the log changed nothing"), log.Close())
+		return errors.Join(errors.New("internal error: opening the log succeeded on a "+
+			"read-only file system"), log.Close())
 	}
 	if errors.Is(err, errReadOnly) || errors.Is(err, wal.ErrCorrupt) {
 		return nil

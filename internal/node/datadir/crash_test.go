@@ -138,25 +138,27 @@ func (c *powerCut) verify(t *testing.T, i int) {
 	}
 	r, err := Check(c.left, testDir)
 	if err != nil || r.Verdict != OK {
-		t.Errorf("cut %d, before %s: check gives %v\n%s", i, c.at, err, lines(&r))
+		t.Errorf("power failure %d, before %s: Check error = %v, want nil and verdict OK; report:\n%s",
+			i, c.at, err, lines(&r))
 	}
 	complete := c.left.CrashClone(nil)
 	c.reaches(t, i, "", complete)
 	bad := c.left.CrashClone(nil)
 	if spoilNewest(t, bad) {
-		c.reaches(t, i, " with the newest snapshots bad", bad)
+		c.reaches(t, i, " with the newest snapshots corrupted", bad)
 	}
 }
 
 func (c *powerCut) reaches(t *testing.T, i int, how string, fs vfs.FS) {
 	reached, err := start(fs, 3)
 	if err != nil {
-		t.Errorf("cut %d, before %s%s: a start gives %v", i, c.at, how, err)
+		t.Errorf("power failure %d, before %s%s: startup failed: %v", i, c.at, how, err)
 		return
 	}
 	for g, want := range c.promised {
 		if reached[g] < want {
-			t.Errorf("cut %d, before %s%s: group %d reaches %d, promised was %d", i, c.at, how, g, reached[g], want)
+			t.Errorf("power failure %d, before %s%s: group %d recovered to index %d, want at least %d",
+				i, c.at, how, g, reached[g], want)
 		}
 	}
 }
@@ -192,6 +194,6 @@ func TestCrash_CompletelyLostGroupIsNotMistakenForAnEmptyOne(t *testing.T) {
 	w.close()
 	remove(t, fs, path)
 	if _, err := start(fs, 3); !errors.Is(err, raftgroup.ErrGap) {
-		t.Errorf("a start without the group's snapshot gives %v", err)
+		t.Errorf("startup without the group's snapshot: error = %v, want ErrGap", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 const MaxDamaged = 1000
 
 // ErrManyDamaged is returned when adding files to damaged/ would exceed MaxDamaged.
-var ErrManyDamaged = errors.New("too many damaged files: the disk is not reliable")
+var ErrManyDamaged = errors.New("too many corrupt files: the disk is unreliable")
 
 // DamagedDir returns the path of damaged/, to which the server moves corrupt files. It never
 // deletes them.
@@ -31,7 +31,7 @@ func (d *Dir) MakeDamagedDir(more int) error {
 	}
 	if len(names)+more > MaxDamaged {
 		return fmt.Errorf(
-			"%s contains %d files, and %d more are damaged: %w; replace the disk, or move the files elsewhere",
+			"%s contains %d files, and %d more are corrupt: %w; replace the disk, or move the files elsewhere",
 			d.DamagedDir(), len(names), more, ErrManyDamaged)
 	}
 	return nil

@@ -35,7 +35,7 @@ var (
 	// ErrForeign means that the directory contains files that do not belong to VegaDB.
 	ErrForeign = errors.New("not a VegaDB data directory, and not empty")
 	// ErrCluster means that the directory belongs to a different cluster.
-	ErrCluster = errors.New("a data directory cannot change its cluster")
+	ErrCluster = errors.New("a data directory cannot be moved to another cluster")
 	// ErrLogLost means that the log was used but no longer exists, so the node has lost its
 	// acknowledged writes and its votes.
 	ErrLogLost = errors.New("the log is missing")
@@ -88,7 +88,7 @@ type Dir struct {
 // fails, it leaves a nonempty directory unmodified.
 func Open(fs vfs.FS, path string, want Want) (*Dir, error) {
 	if want.Partitions < 0 || want.Partitions > MaxPartitions {
-		return nil, fmt.Errorf("%d partitions are outside 1 to %d", want.Partitions, MaxPartitions)
+		return nil, fmt.Errorf("partition count %d is outside the range 1 to %d", want.Partitions, MaxPartitions)
 	}
 	// Validate the directory before creating the lock file, so that an unsuitable directory is not
 	// modified. openLocked validates it again, because another process may change it before the
@@ -154,10 +154,10 @@ func (d *Dir) checkLog() error {
 	if there, err := wal.Exists(d.fs, d.LogDir()); err != nil || there {
 		return err
 	}
-	return fmt.Errorf("%w: %s or a snapshot proves that there was one, but %s contains no segment; "+
-		"if the node belongs to a cluster, start it with a new, empty --data-dir and --join: "+
-		"it gets a new identity and copies its data from the other nodes; "+
-		"if it is a single node, restore %s from a copy, or try 'vega-server repair'",
+	return fmt.Errorf("%w: %s or a snapshot shows that it once existed, but %s contains no segment; if the "+
+		"node belongs to a cluster, start it with a new, empty --data-dir and --join, so that it gets a "+
+		"new identity and copies its data from the other nodes; if it is a single node, restore %s from a "+
+		"copy, or try 'vega-server repair'",
 		ErrLogLost, watermarksFile, logDir, logDir)
 }
 

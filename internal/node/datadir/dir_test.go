@@ -19,19 +19,20 @@ func TestDirectory_NewDirectoryGetsAnIdentityThatStays(t *testing.T) {
 	d := open(t, fs, want(16, 1))
 	if !d.Manifest.Created.Equal(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)) || d.Partitions != 16 || !d.Created ||
 		d.Node == (ID{}) || d.Cluster == (ID{}) || d.Node == d.Cluster {
-		t.Errorf("created %+v", d.Manifest)
+		t.Errorf("manifest of a new directory = %+v, want the test's creation time, 16 partitions, and "+
+			"distinct nonzero node and cluster IDs", d.Manifest)
 	}
 	check(t, d.Close())
 	again := open(t, fs, want(0, 2))
 	defer again.Close()
 	if again.Created || again.Manifest != d.Manifest {
-		t.Errorf("opened %+v, created %+v", again.Manifest, d.Manifest)
+		t.Errorf("manifest after reopening = %+v, want the existing manifest %+v", again.Manifest, d.Manifest)
 	}
 	other := newMem(t)
 	o := open(t, other, want(0, 3))
 	defer o.Close()
 	if o.Node == d.Node || o.Cluster == d.Cluster || o.Partitions != 1 {
-		t.Errorf("another directory is %+v", o.Manifest)
+		t.Errorf("manifest of a second directory = %+v, want different IDs and 1 partition", o.Manifest)
 	}
 }
 
@@ -41,7 +42,7 @@ func TestDirectory_DefaultCountsOnlyInANewDirectory(t *testing.T) {
 	for _, w.Default = range []int{12, 1} {
 		d := open(t, fs, w)
 		if d.Partitions != 12 {
-			t.Errorf("with the default %d: %d partitions, want 12", w.Default, d.Partitions)
+			t.Errorf("with Default = %d: got %d partitions, want 12", w.Default, d.Partitions)
 		}
 		check(t, d.Close())
 	}
@@ -52,13 +53,13 @@ func TestDirectory_RealFileSystemWorksToo(t *testing.T) {
 	d, err := Open(vfs.OS(), dir, want(4, 1))
 	check(t, err)
 	if _, err := Open(vfs.OS(), dir, want(4, 1)); !errors.Is(err, ErrInUse) {
-		t.Errorf("a second server gets %v", err)
+		t.Errorf("second Open: error = %v, want ErrInUse", err)
 	}
 	check(t, d.Close())
 	r, err := Check(vfs.OS(), dir)
 	check(t, err)
 	if r.Verdict != OK {
-		t.Error(lines(&r))
+		t.Errorf("Check verdict = %s, want OK; report:\n%s", r.Verdict, lines(&r))
 	}
 	d, err = Open(vfs.OS(), dir, want(0, 1))
 	check(t, err)
@@ -68,7 +69,7 @@ func TestDirectory_RealFileSystemWorksToo(t *testing.T) {
 	d, err = Open(vfs.OS(), dir, want(0, 1))
 	check(t, err)
 	if d.LowWatermarks()[1] != 5 {
-		t.Errorf("low watermarks are %v", d.LowWatermarks())
+		t.Errorf("LowWatermarks() after reopening = %v, want 5 for group 1", d.LowWatermarks())
 	}
 	check(t, d.Close())
 }
@@ -79,10 +80,10 @@ func TestDirectory_SecondServerIsRefusedByName(t *testing.T) {
 	before := tree(t, fs, "/srv")
 	_, err := Open(fs, testDir, want(0, 2))
 	if !errors.Is(err, ErrInUse) || !strings.Contains(err.Error(), testDir) {
-		t.Errorf("error is %v", err)
+		t.Errorf("second Open: error = %v, want ErrInUse with the directory's path", err)
 	}
 	if _, err := Check(fs, testDir); !errors.Is(err, ErrInUse) {
-		t.Errorf("a check beside a server gives %v", err)
+		t.Errorf("Check of an open directory: error = %v, want ErrInUse", err)
 	}
 	assertUnchanged(t, fs, "/srv", before)
 	check(t, d.Close())
@@ -95,7 +96,7 @@ func TestDirectory_PartitionsAreFixedAtCreation(t *testing.T) {
 	before := tree(t, fs, "/srv")
 	_, err := Open(fs, testDir, want(32, 1))
 	if !errors.Is(err, ErrPartitions) || !strings.Contains(err.Error(), "16 partitions, but --partitions is 32") {
-		t.Errorf("error is %v", err)
+		t.Errorf("Open error = %v, want ErrPartitions with both partition counts", err)
 	}
 	assertUnchanged(t, fs, "/srv", before)
 	for _, n := range []int{-1, MaxPartitions + 1} {
@@ -107,10 +108,10 @@ func TestDirectory_PartitionsAreFixedAtCreation(t *testing.T) {
 
 func TestDirectory_ForeignDirectoryIsRefusedAndNotTouched(t *testing.T) {
 	for name, contents := range map[string]map[string]string{
-		"a file":                     {"photo.jpg": "x"},
-		"a directory":                {"home/notes": "x"},
-		"a log without its manifest": {"log/0000000000000001.wal": "x", "LOCK": ""},
-		"snapshots without manifest": {"snapshots/p00001-00000000000000000001.snap": "x"},
+		"a file":                       {"photo.jpg": "x"},
+		"a directory":                  {"home/notes": "x"},
+		"a log without a manifest":     {"log/0000000000000001.wal": "x", "LOCK": ""},
+		"snapshots without a manifest": {"snapshots/p00001-00000000000000000001.snap": "x"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
@@ -125,10 +126,10 @@ func TestDirectory_ForeignDirectoryIsRefusedAndNotTouched(t *testing.T) {
 			before := tree(t, fs, "/srv")
 			_, err := Open(fs, testDir, want(0, 1))
 			if err == nil || !strings.Contains(err.Error(), testDir) {
-				t.Errorf("error is %v", err)
+				t.Errorf("Open error = %v, want an error that includes the directory's path", err)
 			}
 			if !strings.Contains(name, "manifest") && !errors.Is(err, ErrForeign) {
-				t.Errorf("error is %v", err)
+				t.Errorf("Open error = %v, want ErrForeign", err)
 			}
 			assertUnchanged(t, fs, "/srv", before)
 		})
@@ -139,7 +140,7 @@ func TestDirectory_FileInPlaceOfTheDirectoryIsRefused(t *testing.T) {
 	fs := newMem(t)
 	writeAll(t, fs, testDir, []byte("I am a file"))
 	if _, err := Open(fs, testDir, want(0, 1)); err == nil || !strings.Contains(err.Error(), testDir) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Open error = %v, want an error that includes the path", err)
 	}
 }
 
@@ -155,13 +156,15 @@ func TestDirectory_NewerFormatIsRefusedWithItsOwnError(t *testing.T) {
 		before := tree(t, fs, "/srv")
 		_, err := Open(fs, testDir, want(0, 1))
 		if !errors.Is(err, ErrNewerFormat) || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "version 4") {
-			t.Errorf("%s: error is %v", file, err)
+			t.Errorf("%s: Open error = %v, want ErrNewerFormat that mentions version 4 and does not "+
+				"report corruption", file, err)
 		}
 		assertUnchanged(t, fs, "/srv", before)
 		r, err := Check(fs, testDir)
 		check(t, err)
 		if r.Verdict != Damaged || r.Startable || !strings.Contains(lines(&r), "or a later one") {
-			t.Errorf("%s: the report is %s, want a damaged directory that cannot start, and a hint at a later version",
+			t.Errorf("%s: got report %s, want a corrupt directory that cannot start, and a hint that a "+
+				"later version is needed",
 				file, lines(&r))
 		}
 	}
@@ -179,7 +182,7 @@ func TestDirectory_EveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
 		refused := func(what string, b []byte) {
 			writeAll(t, fs, path, b)
 			if _, err := Open(fs, testDir, want(0, 1)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), path) {
-				t.Errorf("%s, %s: Open error = %v, want ErrDamaged with the path", file, what, err)
+				t.Errorf("%s, %s: Open error = %v, want a corruption error that includes the path", file, what, err)
 			}
 		}
 		for i := range good {
@@ -188,9 +191,9 @@ func TestDirectory_EveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
 				bad[i] ^= 1 << bit
 				refused(fmt.Sprintf("bit %d of byte %d", bit, i), bad)
 			}
-			refused(fmt.Sprintf("cut to %d bytes", i), good[:i])
+			refused(fmt.Sprintf("truncated to %d bytes", i), good[:i])
 		}
-		refused("a byte more", append(bytes.Clone(good), '\n'))
+		refused("one extra byte", append(bytes.Clone(good), '\n'))
 		refused("too long", make([]byte, maxTextBytes+1))
 		writeAll(t, fs, path, good)
 	}
@@ -210,25 +213,25 @@ func TestManifest_RefusesDuplicateAndInvalidFields(t *testing.T) {
 		}
 	}
 	for name, s := range map[string]string{
-		"a line missing":   text(full[:3]...),
-		"a line twice":     text(append(full, full[0])...),
-		"an unknown key":   text(append(full, "colour blue")...),
-		"no value":         text(append(full, "node")...),
-		"a short id":       text("node ab", full[1], full[2], full[3]),
-		"an id in words":   text("node "+strings.Repeat("xy", 16), full[1], full[2], full[3]),
-		"no partitions":    text(full[0], full[1], "partitions 0", full[3]),
-		"many partitions":  text(full[0], full[1], "partitions 16385", full[3]),
-		"a strange time":   text(full[0], full[1], full[2], "created yesterday"),
-		"joined twice":     text(append(full, when, when)...),
-		"joined never":     text(append(full, "joined 0001-01-01T00:00:00Z")...),
-		"joined in words":  text(append(full, "joined today")...),
-		"version zero":     sealText("vega-directory 0\n" + strings.Join(full, "\n") + "\n"),
-		"another file":     sealText("vegadb-floors 1\n"),
-		"a strange number": sealText("vega-directory one\n"),
-		"nothing":          sealText(""),
+		"missing line":           text(full[:3]...),
+		"duplicate line":         text(append(full, full[0])...),
+		"unknown key":            text(append(full, "colour blue")...),
+		"missing value":          text(append(full, "node")...),
+		"short ID":               text("node ab", full[1], full[2], full[3]),
+		"non-hexadecimal ID":     text("node "+strings.Repeat("xy", 16), full[1], full[2], full[3]),
+		"zero partitions":        text(full[0], full[1], "partitions 0", full[3]),
+		"too many partitions":    text(full[0], full[1], "partitions 16385", full[3]),
+		"invalid creation time":  text(full[0], full[1], full[2], "created yesterday"),
+		"duplicate join time":    text(append(full, when, when)...),
+		"zero join time":         text(append(full, "joined 0001-01-01T00:00:00Z")...),
+		"invalid join time":      text(append(full, "joined today")...),
+		"version zero":           sealText("vega-directory 0\n" + strings.Join(full, "\n") + "\n"),
+		"header of another file": sealText("vegadb-floors 1\n"),
+		"non-numeric version":    sealText("vega-directory one\n"),
+		"nothing":                sealText(""),
 	} {
 		if _, err := decodeManifest("VEGA", s); !errors.Is(err, ErrDamaged) {
-			t.Errorf("%s: decodeManifest error = %v, want ErrDamaged", name, err)
+			t.Errorf("%s: decodeManifest error = %v, want a corruption error", name, err)
 		}
 	}
 }
@@ -249,7 +252,7 @@ func TestLowWatermarks_OnlyRise(t *testing.T) {
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 5, 2: 8}))
 	want1 := map[uint32]uint64{1: 10, 2: 8, 7: 3}
 	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
-		t.Errorf("low watermarks are %v", got)
+		t.Errorf("LowWatermarks() = %v, want %v", got, want1)
 	}
 	// If no watermark increases, the file is not rewritten, so the call succeeds even on a
 	// read-only file system.
@@ -259,22 +262,22 @@ func TestLowWatermarks_OnlyRise(t *testing.T) {
 	d = open(t, fs, want(0, 1))
 	defer d.Close()
 	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
-		t.Errorf("after a restart low watermarks are %v", got)
+		t.Errorf("after a restart, LowWatermarks() = %v, want %v", got, want1)
 	}
 }
 
 func TestLowWatermarks_RefuseDuplicateAndInvalidLines(t *testing.T) {
 	for name, text := range map[string]string{
-		"a group twice":                 "vegadb-floors 1\ngroup 1 5\ngroup 1 6\n",
-		"clustered twice":               "vegadb-floors 1\nclustered yes\nclustered yes\n",
-		"an invalid value of clustered": "vegadb-floors 1\nclustered perhaps\n",
-		"a group that is not a number":  "vegadb-floors 1\ngroup one 5\n",
-		"a negative index":              "vegadb-floors 1\ngroup 1 -5\n",
-		"something else":                "vegadb-floors 1\ncolour blue\n",
-		"a group without an index":      "vegadb-floors 1\ngroup 1\n",
+		"duplicate group":          "vegadb-floors 1\ngroup 1 5\ngroup 1 6\n",
+		"duplicate clustered line": "vegadb-floors 1\nclustered yes\nclustered yes\n",
+		"invalid clustered value":  "vegadb-floors 1\nclustered perhaps\n",
+		"non-numeric group":        "vegadb-floors 1\ngroup one 5\n",
+		"negative index":           "vegadb-floors 1\ngroup 1 -5\n",
+		"unknown key":              "vegadb-floors 1\ncolour blue\n",
+		"missing index":            "vegadb-floors 1\ngroup 1\n",
 	} {
 		if _, err := decodeWatermarks("FLOORS", sealText(text)); !errors.Is(err, ErrDamaged) {
-			t.Errorf("%s: decodeWatermarks error = %v, want ErrDamaged", name, err)
+			t.Errorf("%s: decodeWatermarks error = %v, want a corruption error", name, err)
 		}
 	}
 }
@@ -290,7 +293,7 @@ func TestLowWatermark_IsRemovedWithItsReplica(t *testing.T) {
 	}
 	want1 := map[uint32]uint64{1: 10}
 	if got := d.LowWatermarks(); !maps.Equal(got, want1) || !d.HadPeers() {
-		t.Errorf("low watermarks are %v", got)
+		t.Errorf("LowWatermarks() = %v, HadPeers() = %v; want %v, true", got, d.HadPeers(), want1)
 	}
 	check(t, d.SetLowWatermarks(map[uint32]uint64{7: 1}))
 	check(t, d.Close())
@@ -298,7 +301,7 @@ func TestLowWatermark_IsRemovedWithItsReplica(t *testing.T) {
 	defer d.Close()
 	want1[7] = 1
 	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
-		t.Errorf("after a restart low watermarks are %v", got)
+		t.Errorf("after a restart, LowWatermarks() = %v, want %v", got, want1)
 	}
 }
 
@@ -318,11 +321,11 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 		}
 		defer d.Close()
 		if created != nil && d.Manifest != created.Manifest {
-			t.Errorf("%s: the directory has become %+v", at, d.Manifest)
+			t.Errorf("%s: manifest = %+v, want %+v", at, d.Manifest, created.Manifest)
 		}
 		if f := d.LowWatermarks(); (!maps.Equal(f, durable) && !maps.Equal(f, low) && !maps.Equal(f, high)) ||
 			f[1] < durable[1] {
-			t.Errorf("%s: low watermarks are %v, durable were %v", at, f, durable)
+			t.Errorf("%s: LowWatermarks() = %v, want the durable watermarks %v or a later set", at, f, durable)
 		}
 		for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {
 			if _, err := left.List(sub); err != nil {
@@ -383,12 +386,13 @@ func TestDirectory_FailingDiskDuringCreationLeavesNoPartialIdentity(t *testing.T
 			continue
 		}
 		if !errors.Is(err, failure) || !strings.Contains(err.Error(), testDir) {
-			t.Errorf("operation %d fails: %v", n, err)
+			t.Errorf("with a failure of operation %d: Open error = %v, want the injected error and the "+
+				"directory's path", n, err)
 		}
 		// The next Open must either find a complete directory or create one.
 		d, err = Open(disk, testDir, want(0, 2))
 		if err != nil {
-			t.Errorf("after operation %d failed: %v", n, err)
+			t.Errorf("Open after a failure of operation %d: %v", n, err)
 			continue
 		}
 		check(t, d.Close())
@@ -400,10 +404,10 @@ func TestDirectory_RandomnessThatFailsCreatesNothing(t *testing.T) {
 	w := want(0, 1)
 	w.Rand = bytes.NewReader(make([]byte, 20))
 	if _, err := Open(fs, testDir, w); err == nil {
-		t.Error("a directory was created")
+		t.Error("Open succeeded although the random source failed, want an error")
 	}
 	if _, err := fs.Stat(testDir + "/" + manifestFile); err == nil {
-		t.Error("there is a manifest")
+		t.Error("a manifest exists after the failed Open, want none")
 	}
 }
 
@@ -426,7 +430,7 @@ func FuzzManifest(f *testing.F) {
 			}
 			again, err := decodeManifest("VEGA", m.encode())
 			if err != nil || again != m {
-				t.Errorf("%+v comes back as %+v, %v", m, again, err)
+				t.Errorf("round trip of %+v = %+v, %v; want the same manifest", m, again, err)
 			}
 		}
 	})
@@ -445,7 +449,7 @@ func FuzzFloors(f *testing.F) {
 			}
 			again, err := decodeWatermarks("FLOORS", watermarks.encode())
 			if err != nil || !maps.Equal(again.byGroup, watermarks.byGroup) || again.clustered != watermarks.clustered {
-				t.Errorf("%v comes back as %v, %v", watermarks, again, err)
+				t.Errorf("round trip of %v = %v, %v; want the same watermarks", watermarks, again, err)
 			}
 		}
 	})

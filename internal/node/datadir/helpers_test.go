@@ -115,14 +115,14 @@ func assertUnchanged(t testing.TB, fs vfs.FS, path string, before map[string]str
 	}
 	for _, p := range slices.Sorted(maps.Keys(before)) {
 		if now, ok := after[p]; !ok {
-			t.Errorf("%s is gone", p)
+			t.Errorf("%s was deleted, want the directory unchanged", p)
 		} else if now != before[p] {
-			t.Errorf("%s has changed", p)
+			t.Errorf("%s was modified, want the directory unchanged", p)
 		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(after)) {
 		if _, ok := before[p]; !ok {
-			t.Errorf("%s is new", p)
+			t.Errorf("%s was created, want the directory unchanged", p)
 		}
 	}
 }
@@ -209,7 +209,7 @@ func (w *world) truncate(watermarks map[uint32]uint64) {
 			return
 		}
 	}
-	w.t.Fatal("nothing was truncated")
+	w.t.Fatal("Truncate removed no segments within a minute, want at least one")
 }
 
 func (w *world) close() {
@@ -264,7 +264,7 @@ func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	}
 	log, err := wal.Open(wal.Options{FS: fs, Dir: d.LogDir(), SegmentBytes: segmentBytes, MaxRecordBytes: 4 << 10}, func(r wal.Record) error {
 		if int(r.Group) >= len(groups) {
-			return fmt.Errorf("a record of group %d", r.Group)
+			return fmt.Errorf("found a record of unknown group %d", r.Group)
 		}
 		_, err := groups[r.Group].Add(&r)
 		for groups[r.Group].Next() != nil {

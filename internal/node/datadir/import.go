@@ -58,8 +58,8 @@ func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
 	}
 	used, err := logUsed(d.fs, d.path)
 	if err == nil && used {
-		err = fmt.Errorf("%w, and a server has used this one; "+
-			"nothing was changed; use another --data-dir, or start without --import",
+		err = fmt.Errorf("%w, but a server has already used this one; nothing was changed; use another "+
+			"--data-dir, or start without --import",
 			ErrNotNew)
 	}
 	return false, inDir(d.path, err)

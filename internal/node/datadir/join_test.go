@@ -17,12 +17,13 @@ func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 	d := open(t, fs, w)
 	if d.Cluster != w.Cluster || d.Node == (ID{}) || d.Joined != d.Manifest.Created ||
 		d.Joined.IsZero() || !d.HadPeers() {
-		t.Errorf("created %+v", d.Manifest)
+		t.Errorf("manifest of a joining node = %+v, want the given cluster ID, a node ID, a join time "+
+			"equal to the creation time, and HadPeers() = true", d.Manifest)
 	}
 	check(t, d.Close())
 	text := string(readAll(t, fs, testDir+"/VEGA"))
 	if !strings.HasPrefix(text, "vega-directory 1\n") || !strings.Contains(text, "\njoined 2026-01-02T03:04:05Z\n") {
-		t.Errorf("the manifest is\n%s", text)
+		t.Errorf("want a version 1 manifest with a joined line, got:\n%s", text)
 	}
 	// Joining again, or starting without --join, opens the existing directory.
 	for _, cluster := range []ID{w.Cluster, {}} {
@@ -30,7 +31,8 @@ func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 		again.Cluster = cluster
 		e := open(t, fs, again)
 		if e.Manifest != d.Manifest || e.Created || !e.HadPeers() {
-			t.Errorf("opened %+v, created %+v", e.Manifest, d.Manifest)
+			t.Errorf("manifest after reopening = %+v, want the existing manifest %+v and HadPeers() = true",
+				e.Manifest, d.Manifest)
 		}
 		check(t, e.Close())
 	}
@@ -42,10 +44,10 @@ func TestJoin_StandaloneDirectoryKeepsItsFormat(t *testing.T) {
 	d := open(t, fs, want(16, 1))
 	defer d.Close()
 	if text := string(readAll(t, fs, testDir+"/VEGA")); !strings.HasPrefix(text, "vega-directory 1\n") || strings.Contains(text, "joined") {
-		t.Errorf("the manifest is\n%s", text)
+		t.Errorf("want a version 1 manifest without a joined line, got:\n%s", text)
 	}
 	if !d.Joined.IsZero() || d.HadPeers() {
-		t.Errorf("created %+v", d.Manifest)
+		t.Errorf("manifest of a standalone node = %+v, want no join time and HadPeers() = false", d.Manifest)
 	}
 }
 
@@ -59,7 +61,7 @@ func TestJoin_DirectoryOfAnotherClusterIsRefusedAndBothAreNamed(t *testing.T) {
 	_, err := Open(fs, testDir, w)
 	if !errors.Is(err, ErrCluster) || !strings.Contains(err.Error(), d.Cluster.String()) || !strings.Contains(err.Error(), w.Cluster.String()) ||
 		!strings.Contains(err.Error(), testDir) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Open error = %v, want ErrCluster with both cluster IDs and the directory's path", err)
 	}
 	assertUnchanged(t, fs, "/srv", before)
 }
@@ -74,13 +76,15 @@ func TestJoin_ClusteredMarkerIsPermanent(t *testing.T) {
 	check(t, d.SetLowWatermarks(map[uint32]uint64{0: 5, 1: 12}))
 	check(t, d.MarkHadPeers())
 	if !d.HadPeers() || d.LowWatermarks()[0] != 5 {
-		t.Errorf("clustered %v, low watermarks %v", d.HadPeers(), d.LowWatermarks())
+		t.Errorf("HadPeers() = %v, LowWatermarks() = %v; want true, and 5 for group 0",
+			d.HadPeers(), d.LowWatermarks())
 	}
 	check(t, d.Close())
 	d = open(t, fs, want(16, 1))
 	defer d.Close()
 	if !d.HadPeers() || d.LowWatermarks()[0] != 5 || d.LowWatermarks()[1] != 12 {
-		t.Errorf("after a restart: clustered %v, low watermarks %v", d.HadPeers(), d.LowWatermarks())
+		t.Errorf("after a restart, HadPeers() = %v, LowWatermarks() = %v; want true, 5 for group 0 "+
+			"and 12 for group 1", d.HadPeers(), d.LowWatermarks())
 	}
 }
 
@@ -89,9 +93,9 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 		use     func(*Dir) error
 		refused bool
 	}{
-		"in use":        {(*Dir).MarkInUse, true},
-		"clustered":     {(*Dir).MarkHadPeers, true},
-		"some given up": {func(d *Dir) error { return d.SetLowWatermarks(map[uint32]uint64{3: 9}) }, true},
+		"in use":               {(*Dir).MarkInUse, true},
+		"clustered":            {(*Dir).MarkHadPeers, true},
+		"low watermark raised": {func(d *Dir) error { return d.SetLowWatermarks(map[uint32]uint64{3: 9}) }, true},
 		// Without a marker, the loss cannot be detected. The same is true for the directory of an
 		// older server that never wrote a snapshot.
 		"not yet in use": {func(*Dir) error { return nil }, false},
@@ -112,12 +116,12 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 				return
 			}
 			if !errors.Is(err, ErrLogLost) || !strings.Contains(err.Error(), testDir) || !strings.Contains(err.Error(), "--join") {
-				t.Errorf("error is %v", err)
+				t.Errorf("Open error = %v, want ErrLogLost with the directory's path and a mention of --join", err)
 			}
 			assertUnchanged(t, fs, "/srv", before)
 			check(t, fs.Remove(testDir+"/log"))
 			if _, err := Open(fs, testDir, want(16, 3)); !errors.Is(err, ErrLogLost) {
-				t.Errorf("without the directory the error is %v", err)
+				t.Errorf("without the log directory: Open error = %v, want ErrLogLost", err)
 			}
 		})
 	}
@@ -156,23 +160,25 @@ func TestJoin_NoPowerCutOfAFirstStartLooksLikeALostLog(t *testing.T) {
 		for i, c := range cuts {
 			r, err := Check(c.left, testDir)
 			if _, none := c.left.Stat(testDir); none == nil && (err != nil || r.Verdict != OK) {
-				t.Errorf("cut %d, before %s: check gives %v\n%s", i, c.at, err, lines(&r))
+				t.Errorf("power failure %d, before %s: Check error = %v, want nil and verdict OK; report:\n%s",
+					i, c.at, err, lines(&r))
 			}
 			_, err = c.left.Stat(testDir + "/FLOORS")
 			marked = marked || err == nil
 			w.Rand = rand.New(rand.NewSource(int64(i)))
 			if err := firstStart(c.left, w); err != nil {
-				t.Errorf("cut %d, before %s: a start gives %v", i, c.at, err)
+				t.Errorf("power failure %d, before %s: startup failed: %v", i, c.at, err)
 				continue
 			}
 			remove(t, c.left, logFiles(t, c.left)...)
 			left := c.left.CrashClone(nil)
 			if err := firstStart(left, w); !errors.Is(err, ErrLogLost) {
-				t.Errorf("cut %d, before %s: a start after that without its log gives %v", i, c.at, err)
+				t.Errorf("power failure %d, before %s: later startup without the log: error = %v, want ErrLogLost",
+					i, c.at, err)
 			}
 		}
 		if !marked {
-			t.Error("no cut left the mark: the test does not reach it")
+			t.Error("no disk image contains FLOORS, so the test does not cover the in-use marker")
 		}
 	}
 }

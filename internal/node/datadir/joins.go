@@ -139,7 +139,7 @@ func (in *inspection) asideEarlier(group uint32) error {
 				Severity: SevDamaged,
 				File:     path,
 				Group:    group,
-				What:     "moved aside earlier because it was damaged, and no later snapshot replaces it",
+				What:     "moved aside earlier because it was corrupt, and no later snapshot replaces it",
 				Repair:   []string{"move it to " + damagedDir + "/"},
 			}, in.moveAside(path))
 		}
@@ -157,15 +157,15 @@ func (in *inspection) gap(g *groupCheck) {
 	in.add(Finding{
 		Severity: SevDamaged, File: in.file(logDir), Group: id, What: g.recovery.Gap().Error(),
 		Repair: []string{
-			fmt.Sprintf("write a snapshot of group %d with the state as of index %d, "+
-				"and declare it index %d, so that a server skips the records that it cannot apply",
+			fmt.Sprintf("write a snapshot of group %d with the state as of index %d, and label it as index "+
+				"%d, so that a server skips the records that it cannot apply",
 				id, from, to),
 		},
 		Lost: fmt.Sprintf(
-			"group %d: writes %d to %d; %d records from index %d on stay in the log until it is truncated",
+			"group %d: writes %d to %d; %d records starting at index %d stay in the log until it is truncated",
 			id, from+1, to, g.unusable, g.gapAt),
-		Advice: "restore the missing snapshots or log segments from a copy, if there is one, " +
-			"and nothing is lost; otherwise first make a copy of the directory",
+		Advice: "restore the missing snapshots or log segments from a copy if you have one, so that " +
+			"nothing is lost; otherwise make a copy of the directory before repairing it",
 	}, in.rebase(g, to))
 }
 
@@ -177,11 +177,11 @@ func (in *inspection) behind(g *groupCheck) {
 	must := g.recovery.MustReach
 	in.add(Finding{
 		Severity: SevDamaged, Group: id,
-		What: fmt.Sprintf("group %d: snapshots and log reach index %d; it is known to have reached %d",
+		What: fmt.Sprintf("group %d: snapshots and log reach index %d, but the group is known to have reached %d",
 			id, reached, must),
-		Repair: []string{fmt.Sprintf("declare the state at index %d to be the newest", reached)},
+		Repair: []string{fmt.Sprintf("accept the state at index %d as the newest", reached)},
 		Lost:   fmt.Sprintf("group %d: writes %d to at least %d", id, reached+1, must),
-		Advice: "restore the missing snapshots or log segments from a copy, if there is one, and nothing is lost",
+		Advice: "restore the missing snapshots or log segments from a copy if you have one, so that nothing is lost",
 	}, func(vfs.FS) error { return nil }) // the actual steps are planned by checkContinuity
 }
 

@@ -117,7 +117,7 @@ func TestCheck_KnowsTheGroupsOfACluster(t *testing.T) {
 		}
 	}
 	if r.Verdict != OK || len(r.Findings) > 0 || !slices.Equal(states, raftStates()) {
-		t.Errorf("the Raft states are %+v, want the recorded ones and no findings; report:\n%s", states, lines(&r))
+		t.Errorf("group states = %+v, want the recorded states and no findings; report:\n%s", states, lines(&r))
 	}
 	for _, s := range []string{
 		"group 0: raft, replica 1, term 1, commit 5, applied 5, last 6", "group 1: standalone, index 25",
@@ -130,7 +130,8 @@ func TestCheck_KnowsTheGroupsOfACluster(t *testing.T) {
 	groups, err := restart(fs, 4)
 	check(t, err)
 	if hard, raft := groups[2].Raft(); !raft || hard.Vote != 2 || len(groups[2].Tail()) != 2 || groups[2].Tail()[0].Term != 3 {
-		t.Errorf("group 2 recovers %+v with a tail of %d", hard, len(groups[2].Tail()))
+		t.Errorf("group 2 recovered hard state %+v and %d uncommitted entries, want a vote for 2 and 2 "+
+			"entries of term 3", hard, len(groups[2].Tail()))
 	}
 }
 
@@ -140,7 +141,8 @@ func TestCheck_ReportOfAStandaloneNodeListsNoGroups(t *testing.T) {
 	r, err := Check(fs, testDir)
 	check(t, err)
 	if len(r.Groups) != 2 || r.Groups[0].Kind != Standalone || r.Groups[0].Last != 45 || strings.Contains(lines(&r), "standalone") {
-		t.Errorf("the groups are %+v, want 2, the first standalone up to index 45, and none in the text:\n%s",
+		t.Errorf("Groups = %+v, want 2 groups, the first standalone up to index 45, and no groups in the "+
+			"report's text:\n%s",
 			r.Groups, lines(&r))
 	}
 }
@@ -171,23 +173,23 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		says    []string
 	}{
 		"nothing": {damage: func(testing.TB, vfs.FS) {}, verdict: OK, starts: true},
-		"a bad snapshot that the log makes up for": {
+		"corrupt snapshot that the log covers": {
 			damage:  func(t testing.TB, fs vfs.FS) { flip(t, fs, snap(1, 20)) },
 			verdict: Repairable, starts: true, says: []string{"the log replace it"},
 		},
-		"the meta group's snapshot is gone": {
+		"missing meta group snapshot": {
 			damage:  func(t testing.TB, fs vfs.FS) { remove(t, fs, snap(0, 1)) },
 			verdict: Damaged, stuck: true, says: []string{"group 0: no snapshot reaches index 0 and the log goes on at 2", anew},
 		},
-		"the snapshot that a replica came as is gone": {
+		"received snapshot is missing": {
 			damage:  func(t testing.TB, fs vfs.FS) { remove(t, fs, snap(4, 50)) },
 			verdict: Damaged, stuck: true, says: []string{"group 4: ", anew},
 		},
-		"the snapshot that a replica came as is bad": {
+		"received snapshot is corrupt": {
 			damage:  func(t testing.TB, fs vfs.FS) { flip(t, fs, snap(4, 50)) },
 			verdict: Damaged, stuck: true, says: []string{"group 4: ", "you can: start the node with its peers: they replace this replica"},
 		},
-		"so is the end of the log, behind it": {
+		"received snapshot is corrupt and the end of the log is missing": {
 			damage: func(t testing.TB, fs vfs.FS) {
 				w := reopen(t, fs)
 				check(t, w.dir.SetLowWatermarks(map[uint32]uint64{4: 60}))
@@ -196,7 +198,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			},
 			verdict: Damaged, stuck: true, says: []string{"group 4: ", anew},
 		},
-		"a lone group has given up more than there is": {
+		"low watermark of a standalone group is beyond its data": {
 			damage: func(t testing.TB, fs vfs.FS) {
 				w := reopen(t, fs)
 				check(t, w.dir.SetLowWatermarks(map[uint32]uint64{1: 30}))
@@ -204,47 +206,47 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			},
 			verdict: Damaged, says: []string{"group 1: snapshots and log reach index 25; it is known to have reached 30", "lost: group 1: writes 26 to at least 30"},
 		},
-		"what was committed is missing": {
+		"committed entry is missing": {
 			damage:  adding(hard(2, 1, 3, 2, 19)),
 			verdict: Damaged, stuck: true, says: []string{"group 2: ", "index 19 was committed here", anew},
 		},
-		"the term goes back": {
+		"term decreases": {
 			damage:  adding(hard(2, 1, 2, 2, 18)),
 			verdict: Damaged, stuck: true, says: []string{"group 2: the term goes from 3 back to 2", anew},
 		},
-		"an entry of a Raft group is missing": {
+		"gap in the entries of a Raft group": {
 			damage:  adding(entries(2, 3, 20, 21)...),
 			verdict: Damaged, stuck: true, says: []string{"group 2: ", "the log goes on at 20", anew},
 		},
-		"a removed replica comes back": {
+		"removed replica reappears": {
 			damage:  adding(hard(3, 5, 9, 0, 0)),
 			verdict: Damaged, stuck: true, says: []string{"group 3: a hard state of replica 5, which was removed before", anew},
 		},
-		"a replica comes again under another id": {
+		"removed replica is re-added with a new ID": {
 			damage:  adding(hard(3, 6, 9, 0, 0)),
 			verdict: OK, starts: true, says: []string{"group 3: raft, replica 6, term 9"},
 		},
-		"of a removed replica only the end is left": {
+		"only the last records of a removed replica remain": {
 			damage:  adding(append(entries(3, 9, 150, 151), raftgroup.GoneRecord(3, 7))...),
 			verdict: OK, starts: true, says: []string{"group 3: replica removed"},
 		},
-		"a record of a later version": {
+		"record from a later version": {
 			damage:  adding(wal.Record{Group: 2, Type: 99, Term: 3}),
 			verdict: Damaged, stuck: true, says: []string{"group 2", "unknown type 99", "you can: use the version of VegaDB that wrote it"},
 		},
-		"a record of a later version in a lone group": {
+		"record from a later version in a standalone group": {
 			damage:  adding(wal.Record{Group: 1, Type: 99, Term: 1, Index: 26}),
 			verdict: Damaged, stuck: true, says: []string{"unknown type 99", "you can: use the version of VegaDB that wrote it"},
 		},
-		"a group that this directory does not have": {
+		"records of a nonexistent group": {
 			damage:  adding(entries(2000, 1, 1, 2)...),
 			verdict: Damaged, stuck: true, says: []string{"2 records of group 2000, which a directory of 4 partitions does not have"},
 		},
-		"the log is damaged": {
+		"corrupt log": {
 			damage:  func(t testing.TB, fs vfs.FS) { flipRecord(t, fs, 52) },
 			verdict: Damaged, stuck: true, says: []string{"the log is damaged", anew},
 		},
-		"the log is damaged, and FLOORS, which says who is there": {
+		"corrupt log and corrupt FLOORS": {
 			damage: func(t testing.TB, fs vfs.FS) {
 				flipRecord(t, fs, 52)
 				flip(t, fs, testDir+"/FLOORS")
@@ -260,7 +262,8 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			r, err := Check(fs, testDir)
 			check(t, err)
 			if r.Verdict != c.verdict || r.Startable == c.stuck {
-				t.Errorf("verdict %s, startable %v", r.Verdict, r.Startable)
+				t.Errorf("Check: verdict %s, startable %v; want %s, %v",
+					r.Verdict, r.Startable, c.verdict, !c.stuck)
 			}
 			for _, s := range c.says {
 				if !strings.Contains(lines(&r), s) {
@@ -273,19 +276,19 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			assertUnchanged(t, fs, "/srv", before)
 			asItIs := fs.CrashClone(nil)
 			if _, err := restart(asItIs, 4); (err == nil) != c.starts {
-				t.Errorf("a start as it is gives %v", err)
+				t.Errorf("startup without a repair: error = %v, want success = %v", err, c.starts)
 			}
 			repaired, err := Repair(fs, testDir, Options{Apply: true})
 			if c.stuck {
 				if repaired.Applied {
-					t.Errorf("Repair changed the directory (error %v), want a refusal", err)
+					t.Errorf("Repair changed the directory (error %v), want it unchanged", err)
 				}
 				assertUnchanged(t, fs, "/srv", before)
 				return
 			}
 			check(t, err)
 			if _, err := restart(fs, 4); err != nil {
-				t.Errorf("after the repair a start gives %v", err)
+				t.Errorf("startup after the repair failed: %v", err)
 			}
 		})
 	}
@@ -312,11 +315,12 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 	r, err := Check(fs, testDir)
 	check(t, err)
 	if text := lines(&r); r.Verdict != Damaged || r.Startable || !strings.Contains(text, "group 1: raft") || !strings.Contains(text, letOthersReplace) {
-		t.Errorf("the verdict is %+v, want Damaged, not startable, and the advice to replace group 1; report:\n%s",
+		t.Errorf("verdict = %+v, want a corrupt directory that cannot start, and the advice to replace "+
+			"group 1; report:\n%s",
 			r.Verdict, text)
 	}
 	if repaired, err := Repair(fs, testDir, Options{Apply: true}); repaired.Applied {
-		t.Errorf("Repair changed the directory (error %v), want a refusal", err)
+		t.Errorf("Repair changed the directory (error %v), want it unchanged", err)
 	}
 	assertUnchanged(t, fs, "/srv", before)
 }
@@ -343,11 +347,11 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 		says   string
 		want   map[uint32]uint64 // index that each group reaches after the repair
 	}{
-		"the log is damaged": {
+		"corrupt log": {
 			damage: func(fs vfs.FS) { flipRecord(t, fs, 23) },
 			says:   "the log is damaged", want: map[uint32]uint64{0: 4, 1: 22},
 		},
-		"the log is gone": {
+		"missing log": {
 			damage: func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },
 			says:   "repair would: create a new, empty log", want: map[uint32]uint64{0: 1, 1: 20},
 		},
@@ -359,14 +363,14 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 			r, err := Check(fs, testDir)
 			check(t, err)
 			if r.Verdict != Damaged || !r.Startable || !strings.Contains(lines(&r), c.says) {
-				t.Errorf("want a damaged but startable directory with the expected finding; Check reports\n%s",
+				t.Errorf("want a corrupt but repairable directory with the expected finding; report:\n%s",
 					lines(&r))
 			}
 			_, err = Repair(fs, testDir, Options{Apply: true})
 			check(t, err)
 			reached, err := start(fs, 4)
 			if err != nil || !maps.Equal(reached, c.want) {
-				t.Errorf("a start reaches %v, %v; want %v", reached, err, c.want)
+				t.Errorf("startup after the repair recovered %v, %v; want %v", reached, err, c.want)
 			}
 		})
 	}
@@ -380,7 +384,7 @@ func TestRepair_OfLowWatermarksKeepsThePeersMarker(t *testing.T) {
 	flip(t, fs, testDir+"/FLOORS")
 	r, err := Repair(fs, testDir, Options{Apply: true})
 	if err != nil || r.Verdict != Repairable {
-		t.Errorf("Repair error = %v, want none and the verdict Repairable; report:\n%s", err, lines(&r))
+		t.Errorf("Repair error = %v, want nil and verdict Repairable; report:\n%s", err, lines(&r))
 	}
 	d := open(t, fs, want(4, 1))
 	defer d.Close()

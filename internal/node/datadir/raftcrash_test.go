@@ -230,13 +230,13 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 			if strings.HasPrefix(c.at, "write") && i%4 > 0 {
 				continue // most writes leave the same disk image as the previous one
 			}
-			l.verify(t, fmt.Sprintf("seed %d, cut %d, before %s", seed, i, c.at), c)
+			l.verify(t, fmt.Sprintf("seed %d, power failure %d, before %s", seed, i, c.at), c)
 			if t.Failed() {
 				return
 			}
 		}
 		if w.log.Stats().TruncatedSegments == 0 {
-			t.Errorf("seed %d: nothing was truncated: the test does not reach it", seed)
+			t.Errorf("seed %d: no segment was deleted, so the test does not cover truncation", seed)
 		}
 	}
 }
@@ -247,11 +247,11 @@ func (l *raftLife) verify(t *testing.T, at string, c powerCut) {
 	}
 	r, err := Check(c.left, testDir)
 	if err != nil || r.Verdict != OK {
-		t.Errorf("%s: check gives %v\n%s", at, err, lines(&r))
+		t.Errorf("%s: Check error = %v, want nil and verdict OK; report:\n%s", at, err, lines(&r))
 	}
 	groups, err := restart(c.left, 3)
 	if err != nil {
-		t.Errorf("%s: a start gives %v", at, err)
+		t.Errorf("%s: startup failed: %v", at, err)
 		return
 	}
 	g := groups[l.group]
@@ -265,5 +265,6 @@ func (l *raftLife) verify(t *testing.T, at string, c powerCut) {
 			return
 		}
 	}
-	t.Errorf("%s: a start finds %+v, promised was step %d: %+v", at, found, c.promised[l.group], l.past[c.promised[l.group]])
+	t.Errorf("%s: recovered %+v, want the state of step %d (%+v) or a later one",
+		at, found, c.promised[l.group], l.past[c.promised[l.group]])
 }

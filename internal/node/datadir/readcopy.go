@@ -19,7 +19,7 @@ func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
 	d := &Dir{fs: readOnly(fs), path: path, lock: lock}
 	exists, err := d.judge(Want{})
 	if err == nil && !exists {
-		err = fmt.Errorf("data directory %s: no data", path)
+		err = fmt.Errorf("data directory %s contains no data", path)
 	}
 	if err == nil {
 		err = errors.Join(d.readWatermarks(), d.readHalted())

@@ -7,7 +7,7 @@ import (
 )
 
 // errReadOnly is returned for every attempt to modify the directory during a check.
-var errReadOnly = errors.New("the check changes nothing")
+var errReadOnly = errors.New("the directory is read-only during a check")
 
 // readOnly returns a view of fs that rejects all modifications. It lets [Check] run the log's own
 // recovery code, which reads the whole log and then stops at its first write.

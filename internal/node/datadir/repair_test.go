@@ -60,7 +60,7 @@ func flipRecord(t testing.TB, fs vfs.FS, index uint64) {
 			return
 		}
 	}
-	t.Fatalf("no segment holds the record")
+	t.Fatalf("no log segment contains record %d", index)
 }
 
 func remove(t testing.TB, fs vfs.FS, paths ...string) {
@@ -101,20 +101,20 @@ func cases(t testing.TB) map[string]struct {
 		"nothing": {
 			damage: func(vfs.FS) {}, verdict: OK, reached: complete, says: []string{"verdict: ok"},
 		},
-		"the newest snapshot is bad": {
+		"corrupt newest snapshot": {
 			damage:  func(fs vfs.FS) { flip(t, fs, snap(1, 40)) },
 			verdict: Repairable, reached: complete,
 			says: []string{"repairable: " + snap(1, 40) + ", offset 128", "the previous snapshot and the log replace it", "repair would: move it to damaged/"},
 		},
-		"an older snapshot is bad": {
+		"corrupt older snapshot": {
 			damage:  func(fs vfs.FS) { flip(t, fs, snap(1, 20)) },
 			verdict: Repairable, reached: complete, says: []string{"repairable: " + snap(1, 20) + ", offset 128"},
 		},
-		"FLOORS is bad": {
+		"corrupt FLOORS": {
 			damage:  func(fs vfs.FS) { flip(t, fs, testDir+"/FLOORS") },
 			verdict: Repairable, reached: complete, says: []string{"repairable: " + testDir + "/FLOORS"},
 		},
-		"all snapshots of a group are bad, its log was truncated": {
+		"all snapshots of a group are corrupt and its log was truncated": {
 			damage: func(fs vfs.FS) {
 				flip(t, fs, snap(1, 40))
 				flip(t, fs, snap(1, 20))
@@ -123,24 +123,24 @@ func cases(t testing.TB) map[string]struct {
 			verdict: Damaged, reached: map[uint32]uint64{1: 45, 2: 33},
 			says: []string{"no snapshot reaches index 0 and the log goes on at", "lost: group 1: writes 1 to 45", "declare it index 45"},
 		},
-		"all snapshots of a group are gone": {
+		"all snapshots of a group are missing": {
 			damage:  func(fs vfs.FS) { remove(t, fs, snap(2, 30)) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 45, 2: 33},
 			says: []string{"lost: group 2: writes 1 to 33"},
 		},
-		"log and the newest snapshots are gone": {
+		"log and newest snapshots are missing": {
 			damage: func(fs vfs.FS) {
 				remove(t, fs, append(logFiles(t, fs), snap(1, 40), snap(2, 30))...)
 			},
 			verdict: Damaged, reached: map[uint32]uint64{1: 20},
 			says: []string{"group 2: snapshots and log reach index 0; it is known to have reached 30", "lost: group 2: writes 1 to at least 30"},
 		},
-		"the log is gone": {
+		"missing log": {
 			damage:  func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
 			says: []string{"the log is missing: FLOORS or a snapshot proves that there was one", "repair would: create a new, empty log", "lost: all writes that are not in a snapshot"},
 		},
-		"the log's directory is gone": {
+		"missing log directory": {
 			damage: func(fs vfs.FS) {
 				remove(t, fs, logFiles(t, fs)...)
 				check(t, fs.Remove(testDir+"/log"))
@@ -149,7 +149,7 @@ func cases(t testing.TB) map[string]struct {
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
 			says: []string{"the log is missing", "repair would: create a new, empty log"},
 		},
-		"nothing of the log can be read": {
+		"entire log is unreadable": {
 			damage: func(fs vfs.FS) {
 				b := readAll(t, fs, logFiles(t, fs)[0])
 				b[3] ^= 1
@@ -158,7 +158,7 @@ func cases(t testing.TB) map[string]struct {
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
 			says: []string{"the log is damaged", "repair would: rename"},
 		},
-		"the log of a node that joined is gone": {
+		"missing log on a node that joined": {
 			damage: func(fs vfs.FS) {
 				join(t, fs)
 				remove(t, fs, logFiles(t, fs)...)
@@ -166,7 +166,7 @@ func cases(t testing.TB) map[string]struct {
 			verdict: Damaged, stuck: true,
 			says: []string{"the log is missing", "you can: start the node with a new, empty --data-dir and --join"},
 		},
-		"the log of a node that has company is gone": {
+		"missing log on a node that has peers": {
 			damage: func(fs vfs.FS) {
 				d, err := Open(fs, testDir, want(4, 1))
 				check(t, err)
@@ -177,7 +177,7 @@ func cases(t testing.TB) map[string]struct {
 			verdict: Damaged, stuck: true,
 			says: []string{"the log is missing", "you can: start the node with a new, empty --data-dir and --join"},
 		},
-		"the log of a node that joined is damaged": {
+		"corrupt log on a node that joined": {
 			damage: func(fs vfs.FS) {
 				join(t, fs)
 				flipRecord(t, fs, 43)
@@ -185,7 +185,7 @@ func cases(t testing.TB) map[string]struct {
 			verdict: Damaged, stuck: true,
 			says: []string{"the log is damaged", "you can: start the node with a new, empty --data-dir and --join"},
 		},
-		"a bad file was set aside and the log does not make up for it": {
+		"snapshot was moved aside and the log does not cover it": {
 			damage: func(fs vfs.FS) {
 				remove(t, fs, logFiles(t, fs)...)
 				_, err := snapshot.SetAside(fs, snap(1, 40))
@@ -194,17 +194,17 @@ func cases(t testing.TB) map[string]struct {
 			verdict: Damaged, reached: map[uint32]uint64{1: 20, 2: 30},
 			says: []string{snap(1, 40) + ".bad, offset 0: moved aside earlier", "known to have reached 40"},
 		},
-		"the log is damaged after the last snapshot": {
+		"log is corrupt after the last snapshot": {
 			damage:  func(fs vfs.FS) { flipRecord(t, fs, 43) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 42, 2: 30},
 			says: []string{"damaged: " + testDir + "/log/", "the log is damaged", ".cut"},
 		},
-		"the log is damaged where snapshots cover it": {
+		"log is corrupt in a range that snapshots cover": {
 			damage:  func(fs vfs.FS) { flipRecord(t, fs, 38) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
 			says: []string{"the log is damaged"},
 		},
-		"log and newest snapshot are damaged": {
+		"log and newest snapshot are corrupt": {
 			damage: func(fs vfs.FS) {
 				flipRecord(t, fs, 38)
 				flip(t, fs, snap(1, 40))
@@ -212,30 +212,30 @@ func cases(t testing.TB) map[string]struct {
 			verdict: Damaged, reached: map[uint32]uint64{1: 37, 2: 30},
 			says: []string{"lost: group 1: writes 38 to at least 40"},
 		},
-		"a segment in the middle is gone": {
+		"missing segment in the middle of the log": {
 			damage:  func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)[1]) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
 			says: []string{"the segment is missing"},
 		},
-		"the manifest is bad": {
+		"corrupt manifest": {
 			damage:  func(fs vfs.FS) { flip(t, fs, testDir+"/VEGA") },
 			verdict: Damaged, stuck: true, says: []string{"you can: restore VEGA from a copy", "cannot be repaired automatically"},
 		},
-		"the manifest is gone": {
+		"missing manifest": {
 			damage: func(fs vfs.FS) {
 				check(t, fs.Remove(testDir+"/VEGA"))
 				check(t, fs.SyncDir(testDir))
 			},
 			verdict: Damaged, stuck: true, says: []string{"VEGA is missing"},
 		},
-		"a snapshot of another cluster": {
+		"snapshot from another cluster": {
 			damage: func(fs vfs.FS) {
 				w := &world{t: t, fs: fs, dir: &Dir{path: testDir, Manifest: Manifest{Partitions: 4, Cluster: ID{1}}}}
 				w.publish(3, 5)
 			},
 			verdict: Damaged, stuck: true, says: []string{"belongs to another data directory", "you can: move the file out"},
 		},
-		"what is no damage": {
+		"harmless extra files": {
 			damage: func(fs vfs.FS) {
 				writeAll(t, fs, snap(1, 50)+".tmp", []byte("x"))
 				writeAll(t, fs, snap(1, 10)+".bad", []byte("x"))
@@ -257,7 +257,8 @@ func TestCheck_ReportsTheDamageAndChangesNothing(t *testing.T) {
 			r, err := Check(fs, testDir)
 			check(t, err)
 			if r.Verdict != c.verdict || r.Startable == c.stuck || r.Applied {
-				t.Errorf("verdict %s, startable %v", r.Verdict, r.Startable)
+				t.Errorf("Check: verdict %s, startable %v, applied %v; want %s, %v, false",
+					r.Verdict, r.Startable, r.Applied, c.verdict, !c.stuck)
 			}
 			for _, s := range c.says {
 				if !strings.Contains(lines(&r), s) {
@@ -267,7 +268,7 @@ func TestCheck_ReportsTheDamageAndChangesNothing(t *testing.T) {
 			dry, err := Repair(fs, testDir, Options{})
 			check(t, err)
 			if a, b := lines(&r), lines(&dry); a != b {
-				t.Errorf("the report of a dry repair differs:\n%s", b)
+				t.Errorf("Repair without Apply and Check return different reports; Repair returned:\n%s", b)
 			}
 			assertUnchanged(t, fs, "/srv", before)
 			var back Report
@@ -275,7 +276,7 @@ func TestCheck_ReportsTheDamageAndChangesNothing(t *testing.T) {
 			check(t, err)
 			check(t, json.Unmarshal(b, &back))
 			if lines(&back) != lines(&r) {
-				t.Error("the report does not survive JSON")
+				t.Error("the report changed in a JSON round trip")
 			}
 			if t.Failed() {
 				t.Log("\n" + lines(&r))
@@ -294,7 +295,7 @@ func TestRepair_MakesTheDirectoryStartableAndDeletesNothing(t *testing.T) {
 			r, err := Repair(fs, testDir, Options{Apply: true})
 			if c.stuck {
 				if r.Applied {
-					t.Error("something was done")
+					t.Error("Applied = true for a directory that cannot be repaired, want false")
 				}
 				assertUnchanged(t, fs, "/srv", before)
 				return
@@ -303,7 +304,7 @@ func TestRepair_MakesTheDirectoryStartableAndDeletesNothing(t *testing.T) {
 			assertNothingDeleted(t, before, tree(t, fs, "/srv"))
 			reached, err := start(fs, 4)
 			if err != nil || !maps.Equal(reached, c.reached) {
-				t.Errorf("a start reaches %v, %v; want %v", reached, err, c.reached)
+				t.Errorf("startup after the repair recovered %v, %v; want %v", reached, err, c.reached)
 				t.Log("\n" + lines(&r))
 			}
 		})
@@ -367,11 +368,12 @@ func TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
 			check(t, err)
 			for i, m := range left {
 				if r, err := Repair(m, testDir, Options{Apply: true}); err != nil {
-					t.Errorf("after crash %d: %v\n%s", i, err, lines(&r))
+					t.Errorf("Repair after crash %d failed: %v\n%s", i, err, lines(&r))
 					continue
 				}
 				if reached, err := start(m, 4); err != nil || !maps.Equal(reached, c.reached) {
-					t.Errorf("after crash %d: a start reaches %v, %v; want %v", i, reached, err, c.reached)
+					t.Errorf("after crash %d and a second repair, startup recovered %v, %v; want %v",
+						i, reached, err, c.reached)
 				}
 			}
 		})
@@ -386,10 +388,10 @@ func TestCheck_StartFailsIfCheckReportsDamage(t *testing.T) {
 		c.damage(fs)
 		reached, err := start(fs, 4)
 		if c.verdict == Damaged && err == nil {
-			t.Errorf("%s: a start reaches %v as if nothing had happened", name, reached)
+			t.Errorf("%s: startup succeeded and recovered %v, want an error", name, reached)
 		}
 		if c.verdict == OK && (err != nil || !maps.Equal(reached, c.reached)) {
-			t.Errorf("%s: a start reaches %v, %v", name, reached, err)
+			t.Errorf("%s: startup recovered %v, %v; want %v", name, reached, err, c.reached)
 		}
 	}
 }
@@ -397,13 +399,13 @@ func TestCheck_StartFailsIfCheckReportsDamage(t *testing.T) {
 func TestCheck_ReportsAMissingDirectory(t *testing.T) {
 	fs := newMem(t)
 	if _, err := Check(fs, testDir); err == nil || !strings.Contains(err.Error(), testDir) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Check error = %v, want an error that includes the directory's path", err)
 	}
 	check(t, fs.MkdirAll(testDir))
 	r, err := Check(fs, testDir)
 	check(t, err)
 	if r.Verdict != OK || !strings.Contains(lines(&r), "has no data") {
-		t.Error(lines(&r))
+		t.Errorf("want verdict OK and a remark that the directory has no data; report:\n%s", lines(&r))
 	}
 }
 
@@ -419,6 +421,6 @@ func TestRepair_StopsAtAFailingDisk(t *testing.T) {
 		return nil
 	})
 	if r, err := Repair(broken, testDir, Options{Apply: true}); !errors.Is(err, failure) || r.Applied {
-		t.Errorf("applied %v, error %v", r.Applied, err)
+		t.Errorf("Repair: applied %v, error %v; want false and the injected error", r.Applied, err)
 	}
 }

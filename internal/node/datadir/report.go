@@ -117,7 +117,7 @@ func (r *Report) Lines() []string {
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	add("data directory %s", r.Dir)
 	if r.Node != "" {
-		add("  node %s of cluster %s, partitions at its beginning: %d", r.Node, r.Cluster, r.Partitions)
+		add("  node %s of cluster %s, initial partitions: %d", r.Node, r.Cluster, r.Partitions)
 	}
 	bad := 0
 	var bytes int64
@@ -168,14 +168,14 @@ func (r *Report) Lines() []string {
 func (r *Report) summary() string {
 	switch {
 	case r.Applied && r.Startable:
-		return string(r.Verdict) + "; repaired: a server starts on it again"
+		return string(r.Verdict) + "; repaired: a server can start on it again"
 	case r.Verdict == OK:
 		return "ok"
 	case r.Verdict == Repairable:
 		return "repairable: 'vega-server repair --apply' restores everything"
 	case r.Startable:
-		return "damaged: 'vega-server repair --apply' makes it start again, " +
-			"without the data listed as lost; make a copy of the directory first"
+		return "damaged: 'vega-server repair --apply' lets a server start on it again, without the data " +
+			"listed as lost; make a copy of the directory first"
 	}
 	return "damaged: it cannot be repaired automatically; see the advice above"
 }

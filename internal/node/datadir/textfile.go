@@ -23,7 +23,7 @@ var (
 	ErrDamaged = errors.New("damaged")
 	// ErrNewerFormat means that the directory was written in a format that this version does not
 	// support.
-	ErrNewerFormat = errors.New("of a newer format")
+	ErrNewerFormat = errors.New("written in a newer format")
 )
 
 // castagnoli is the CRC-32C table. It must not be modified.
@@ -57,7 +57,7 @@ func openText(path, text, name string) (lines []textLine, err error) {
 	at := strings.LastIndexByte(body, '\n') + 1
 	sum, isSum := strings.CutPrefix(body[at:], "crc32c ")
 	if !hasEnd || !isSum {
-		return nil, damagedAt(path, len(text), "the checksum line at the end is missing: the file is cut short")
+		return nil, damagedAt(path, len(text), "the checksum line at the end is missing: the file is truncated")
 	}
 	if want := fmt.Sprintf("%08x", crc32.Checksum([]byte(text[:at]), castagnoli)); sum != want {
 		return nil, damagedAt(path, at, "checksum is %q, computed %s", sum, want)
@@ -76,12 +76,12 @@ func openText(path, text, name string) (lines []textLine, err error) {
 	}
 	version, err := strconv.ParseUint(lines[0].value, 10, 32)
 	if err != nil || version == 0 {
-		return nil, damagedAt(path, 0, "version %q is not a number from 1 on", lines[0].value)
+		return nil, damagedAt(path, 0, "version %q is not a positive integer", lines[0].value)
 	}
 	if version > textVersion {
 		return nil, fmt.Errorf(
-			"%s: %w: version %d; this program knows versions up to %d: "+
-				"use the version of VegaDB that wrote it, or a later one",
+			"%s: %w: version %d; this release supports versions up to %d: use the version of VegaDB that "+
+				"wrote it, or a later one",
 			path, ErrNewerFormat, version, textVersion)
 	}
 	return lines[1:], nil
@@ -100,7 +100,8 @@ func readText(fs vfs.FS, path string) (string, error) {
 		return "", err
 	}
 	if size > maxTextBytes {
-		return "", damagedAt(path, maxTextBytes, "it has %d bytes, at most %d are expected", size, maxTextBytes)
+		return "", damagedAt(path, maxTextBytes, "the file has %d bytes, more than the maximum of %d",
+			size, maxTextBytes)
 	}
 	b := make([]byte, size)
 	n, err := f.ReadAt(b, 0)

@@ -47,7 +47,7 @@ func decodeWatermarks(path, text string) (watermarks, error) {
 		i, err2 := strconv.ParseUint(index, 10, 64)
 		_, double := f.byGroup[uint32(g)]
 		if l.key != "group" || err1 != nil || err2 != nil || double {
-			return watermarks{}, damagedAt(path, l.off, "not a group's low watermark: %q", l.key+" "+l.value)
+			return watermarks{}, damagedAt(path, l.off, "invalid low watermark line %q", l.key+" "+l.value)
 		}
 		f.byGroup[uint32(g)] = i
 	}

@@ -39,14 +39,15 @@ func (m *Member) handleJoin(ctx context.Context, op *meta.Join) (any, error) {
 		// A running member already has this ID. If the address is also the same, the node was
 		// restarted while joining, so report a conflict, which makes it retry.
 		return joinReply{verdict: verdict{Conflict: known.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
-			"the node %s has the same id, and is running at %s: is this a copy of its data directory? "+
-				"Start it with a new one",
+			"node %s has the same ID and is running at %s; if this data directory is a copy of that "+
+				"node's, start with a new, empty one instead",
 			m.Meta.NameOf(known.ID), known.PeerAddr)}}, nil
 	}
 	if group, voter := findVote(m.Meta.View(), op.Node.ID); voter {
 		return joinReply{verdict: verdict{Text: fmt.Sprintf(
-			"the node %v votes in group %d already, and "+lostDataText+": its data directory has lost what was in it; "+
-				"remove that node from the cluster, and start it with a new, empty data directory",
+			"node %v is already a voter in group %d, but "+lostDataText+
+				": its data directory has lost its contents; remove the node from the cluster, then start "+
+				"it with a new, empty data directory",
 			m.Meta.NameOf(op.Node.ID), group)}}, nil
 	}
 	// From here on, other nodes rely on this node's votes, so it must never start without its log.
@@ -123,7 +124,7 @@ func (m *Member) checkAppended() error {
 		}
 	}
 	if waits {
-		return fmt.Errorf("other nodes cannot use this node before it has stored its state: %w", wal.ErrNoSpace)
+		return fmt.Errorf("this node cannot serve other nodes until it has stored its own state: %w", wal.ErrNoSpace)
 	}
 	return nil
 }
@@ -145,7 +146,7 @@ func (m *Member) recordPeersJoined(ctx context.Context) bool {
 		err = m.Dir.SetLowWatermarks(map[uint32]uint64{0: view.Index})
 	}
 	if err != nil && ctx.Err() == nil {
-		m.Logger.Warn("cannot store that the cluster has other members; will try again", "err", err)
+		m.Logger.Warn("failed to record that the cluster has other members; will retry", "err", err)
 	}
 	return err == nil
 }

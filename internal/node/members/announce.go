@@ -76,12 +76,12 @@ func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (paus
 		m.Logger.Debug("cannot announce this node yet", "err", err)
 	case v.Gone:
 		m.removed.Store(true)
-		m.Logger.Error("this node is not a member of its cluster any more: stop it; "+
-			"it can come back with a new data directory and --join", "said", v.Text)
+		m.Logger.Error("this node is no longer a member of its cluster: stop it; it can come back with a "+
+			"new data directory and --join", "said", v.Text)
 	case !v.OK && m.Peers.NowMs()-m.startedMs < conflictGraceMs:
-		m.Logger.Debug("the cluster does not accept this node's addresses yet", "said", v.Text)
+		m.Logger.Debug("the cluster has not accepted this node's addresses yet", "said", v.Text)
 	case !v.OK:
-		m.Logger.Error("the cluster does not accept what this node says of itself", "said", v.Text)
+		m.Logger.Error("the cluster rejected this node's announcement of its addresses", "said", v.Text)
 	}
 	refused, isRefusal := errors.AsType[*transport.RefusedError](err)
 	removed := v.Gone || (isRefusal && refused.Code == transport.NotAdmitted)

@@ -94,12 +94,12 @@ func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Ver
 		return s.common, err
 	}
 	if want.Partitions != 0 && want.Partitions != info.Partitions {
-		return 0, fmt.Errorf("the cluster %v began with %d partitions, not %d: leave --partitions out",
+		return 0, fmt.Errorf("cluster %v was created with %d partitions, not %d; omit --partitions",
 			info.Cluster, info.Partitions, want.Partitions)
 	}
 	if o.Import != "" && o.Import != info.Import {
-		return 0, fmt.Errorf("--import: the cluster %v exists already, and a node that joins it gets its data: "+
-			"leave --import out, and add the data with vega-client load or restore", info.Cluster)
+		return 0, fmt.Errorf("--import: cluster %v already exists, and a joining node receives the "+
+			"cluster's data; omit --import and add the data with vega-client load or restore", info.Cluster)
 	}
 	want.Cluster = info.Cluster
 	want.Partitions = info.Partitions
@@ -112,7 +112,7 @@ func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, 
 	defer cancel()
 	reply, err := t.Call(calling, addr, kind, body)
 	if err != nil && calling.Err() != nil && ctx.Err() == nil {
-		return nil, fmt.Errorf("no answer within %v: %w", peers.CallTimeout, err)
+		return nil, fmt.Errorf("no reply within %v: %w", peers.CallTimeout, err)
 	}
 	return reply, err
 }
@@ -191,7 +191,7 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 		}
 		waiting := errors.Join(s.failed...)
 		if waiting == nil && s.own == 0 {
-			s.logger.Info("all seeds are new nodes, and this one is the first of them: it creates the cluster",
+			s.logger.Info("creating the cluster, because all seeds are new nodes and this node is the first seed",
 				"join", s.Seeds)
 			return nil, nil
 		}
@@ -204,12 +204,12 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 		}
 		if !timeutil.Sleep(ctx, joinPause) {
 			if waiting == nil {
-				waiting = fmt.Errorf("all nodes of --join are new, and %s has not created a cluster yet", s.Seeds[0])
+				waiting = fmt.Errorf("all nodes in --join are new, and %s has not created a cluster yet", s.Seeds[0])
 			}
 			return nil, fmt.Errorf(
-				"cannot join a cluster: %s; are the addresses of --join peer "+
-					"addresses (port 8344 by default) of running members? "+
-					"A node that is to begin a cluster with others has its own peer address in the list",
+				"cannot join a cluster: %s; check that --join lists the peer addresses (port 8344 by "+
+					"default) of running members; to create a cluster together with others, include this "+
+					"node's own peer address in the list",
 				oneLine(waiting))
 		}
 	}
@@ -219,11 +219,11 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 func (s *seedSearch) logWaiting() {
 	for i, err := range s.failed {
 		if err != nil {
-			s.logger.Warn("waiting for a seed to answer", "seed", s.Seeds[i], "err", err)
+			s.logger.Warn("waiting for a seed to respond", "seed", s.Seeds[i], "err", err)
 		}
 	}
 	if errors.Join(s.failed...) == nil {
-		s.logger.Info("all seeds are new nodes; waiting for the first of them to begin the cluster",
+		s.logger.Info("all seeds are new nodes; waiting for the first seed to create the cluster",
 			"first", s.Seeds[0])
 	}
 }
@@ -267,7 +267,7 @@ func askCluster(ctx context.Context, t *transport.Transport, addr string) (*clus
 	}
 	info := new(clusterInfo)
 	if err := json.Unmarshal(reply, info); err != nil {
-		return nil, fmt.Errorf("%s: not an answer to the question for its cluster: %w", addr, err)
+		return nil, fmt.Errorf("%s: invalid reply to a request for cluster information: %w", addr, err)
 	}
 	return info, nil
 }
@@ -278,16 +278,17 @@ func askCluster(ctx context.Context, t *transport.Transport, addr string) (*clus
 // of them.
 func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[ring.NodeID]string) error {
 	if s.own >= 0 && !slices.Equal(info.Join, s.Seeds) {
-		return fmt.Errorf("%s is a new node with another list of seeds (%s): "+
-			"--join must be the same on all nodes that begin a cluster together",
+		return fmt.Errorf("%s is a new node with a different list of seeds (%s): --join must be the same "+
+			"on all nodes that create a cluster together",
 			addr, strings.Join(info.Join, ","))
 	}
 	if s.own == 0 && info.Import != "" && info.Import != s.Import {
-		return fmt.Errorf("%s has --import %s, but only this node can import, because it is the first of --join: "+
-			"give it the same option", addr, info.Import)
+		return fmt.Errorf("%s was started with --import %s, but only the first node in --join imports "+
+			"data; start this node with the same option", addr, info.Import)
 	}
 	if before, twice := answered[info.Node]; twice {
-		return fmt.Errorf("%s and %s are the same node: --join needs an address of its own for each node", before, addr)
+		return fmt.Errorf("%s and %s are the same node: --join must list a distinct address for each node",
+			before, addr)
 	}
 	answered[info.Node] = addr
 	return nil

@@ -38,7 +38,7 @@ func (m *Member) WrongCluster(other, expected ring.NodeID) {
 	}
 	m.claim.Store(&claim{cluster: other, node: expected, at: m.Peers.NowMs()})
 	if !m.Own.AddressClaimed.Swap(true) {
-		m.Logger.Error("this node takes no writes: " + m.claimReason())
+		m.Logger.Error("this node is rejecting writes: " + m.claimReason())
 	}
 }
 
@@ -50,10 +50,10 @@ func (m *Member) claimReason() string {
 	}
 	last := m.claim.Load() // not nil, because it is stored before the flag is set
 	return fmt.Sprintf(
-		"members of cluster %.8s expect their node %.8s at this peer address, and this is the new cluster %.8s. "+
-			"If this node has lost its disk, start it with an empty data directory and --join; "+
-			"if it is to stay apart, give it another peer address or cluster secret, "+
-			"or remove the node %.8s from its cluster",
+		"members of cluster %.8s expect their node %.8s at this peer address, but this node belongs to the "+
+			"new cluster %.8s. If this node lost its disk, start it with an empty data directory and "+
+			"--join. If it is meant to be separate, give it a different peer address or cluster secret, or "+
+			"remove node %.8s from the other cluster",
 		last.cluster, last.node, m.Dir.Cluster, last.node)
 }
 
@@ -63,6 +63,6 @@ func (m *Member) expireClaim() {
 	if m.Own.AddressClaimed.Load() &&
 		(m.Dir.HadPeers() || m.Peers.NowMs()-m.claim.Load().at > claimDuration.Milliseconds()) {
 		m.Own.AddressClaimed.Store(false)
-		m.Logger.Info("no other cluster claims this node's peer address any more: it takes writes")
+		m.Logger.Info("this node's peer address is no longer claimed by another cluster; accepting writes")
 	}
 }

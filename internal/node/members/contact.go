@@ -60,8 +60,9 @@ func (r *refusals) recent(now time.Time) (text string, found bool) {
 }
 
 // MetaHaltedText explains why a node whose meta group replica has halted is not ready.
-const MetaHaltedText = "this node's replica of the meta group has halted, because it contradicts its leader: " +
-	"keep the data directory, ask another node for the status, and see docs/recovery.md#a-replica-has-halted"
+const MetaHaltedText = "this node's replica of the meta group has halted because it conflicts with its " +
+	"leader: keep the data directory, check the status on another node, and see " +
+	"docs/recovery.md#a-replica-has-halted"
 
 // Detached returns the reason why clients should not be directed to this node, or "" if the node is
 // healthy. Typical reasons are that the node was removed from its cluster, or that it is isolated
@@ -82,7 +83,7 @@ func (m *Member) Detached() string {
 	}
 	age, proven := m.Gossip.ProofAge()
 	if age > nodeapi.CutOffAfter {
-		return fmt.Sprintf("this node is cut off: it has reached no working leader for %v; %s",
+		return fmt.Sprintf("this node is isolated: it has not reached a working leader for %v; %s",
 			age.Round(time.Second), m.likelyCause())
 	}
 	if !proven && m.Dir.HadPeers() {
@@ -94,13 +95,13 @@ func (m *Member) Detached() string {
 // likelyCause returns a hint for the operator about why the node's probes are failing.
 func (m *Member) likelyCause() string {
 	if m.Own.HasFlag(peers.DiskStalled) {
-		return "its disk does not answer"
+		return "its disk is not responding"
 	}
 	if text, recent := m.refusals.recent(time.Now()); recent {
-		return "a peer says: " + text
+		return "a peer reports: " + text
 	}
-	return "are a majority of the cluster's nodes running, " +
-		"and is the network between their peer addresses open in both directions?"
+	return "check that a majority of the cluster's nodes are running and that their peer addresses are " +
+		"reachable in both directions"
 }
 
 // HearsMetaLeader reports whether this node has heard from the meta group's leader within the last
@@ -148,5 +149,5 @@ func (m *Member) Refused(err *transport.RefusedError) {
 	if err.Code == transport.OwnAddress || !m.refusals.shouldLog(err.Addr, err.Text, time.Now()) {
 		log = m.Logger.Debug
 	}
-	log("a peer refuses this node", "err", err)
+	log("a peer rejected this node", "err", err)
 }

@@ -123,7 +123,7 @@ func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, erro
 		}
 		var reply joinReply
 		if err := json.Unmarshal(b, &reply); err != nil {
-			return nil, fmt.Errorf("join by %s: %w", addr, err)
+			return nil, fmt.Errorf("invalid join reply from %s: %w", addr, err)
 		}
 		switch {
 		case reply.OK:
@@ -132,9 +132,9 @@ func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, erro
 			m.conflicts++
 			m.Logger.Warn("cannot join yet", "seed", addr, "err", reply.Text)
 		case strings.Contains(reply.Text, lostDataText) && m.joinedMeanwhile(ctx):
-			m.Logger.Info("this node has caught up while it asked to join again", "seed", addr)
+			m.Logger.Info("an earlier join request succeeded, and this node has caught up", "seed", addr)
 		default:
-			return nil, fmt.Errorf("the cluster does not take this node in: %s", reply.Text)
+			return nil, fmt.Errorf("the cluster rejected this node: %s", reply.Text)
 		}
 		return nil, nil
 	}

@@ -22,18 +22,21 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 			t.Helper()
 			info, err := first.querySeeds(t.Context())
 			if waits := errors.Join(first.failed...); info != nil || err != nil || waits == nil || !strings.Contains(waits.Error(), why) {
-				t.Errorf("%s: %v, %v; it waits because of %v", when, info, err, waits)
+				t.Errorf("%s: querySeeds = %v, %v with seed errors %v; want nil, nil and a seed "+
+					"error containing %q",
+					when, info, err, waits, why)
 			}
 		}
-		mustWait("the other seed does not answer", "refused")
+		mustWait("the other seed is unreachable", "refused")
 
 		other := startSearch(t, addrs[1], []string{addrs[1], addrs[0]})
-		mustWait("the other seed has another list", "another list of seeds")
+		mustWait("the other seed has a different list", "different list of seeds")
 		other.transport.Close()
 
 		second := startSearch(t, addrs[1], addrs)
 		if info, err := first.querySeeds(t.Context()); info != nil || err != nil || errors.Join(first.failed...) != nil || first.own != 0 || second.own != 1 {
-			t.Errorf("all are new: %v, %v, %v", info, err, first.failed)
+			t.Errorf("all seeds are new: querySeeds = %v, %v with seed errors %v; want no cluster and no errors",
+				info, err, first.failed)
 		}
 		second.transport.Close()
 
@@ -41,7 +44,7 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 		mustWait("the other seed has data and is starting", "still starting")
 		found(t, member)
 		if info, err := first.querySeeds(t.Context()); err != nil || info == nil || info.Cluster != member.Dir.Cluster {
-			t.Errorf("the other seed belongs to a cluster: %v, %v", info, err)
+			t.Errorf("the other seed belongs to a cluster: querySeeds = %v, %v; want that cluster", info, err)
 		}
 	})
 }
@@ -53,7 +56,7 @@ func TestBootstrap_NameForSeveralNodesIsNoSeed(t *testing.T) {
 	first := startSearch(t, addrs[0], seeds)
 	startSearch(t, addrs[1], seeds)
 	if _, err := first.querySeeds(t.Context()); err != nil || first.failed[2] == nil || !strings.Contains(first.failed[2].Error(), "are the same node") {
-		t.Errorf("querySeeds error = %v, failed seeds %v; want no error, and the third seed refused as a duplicate",
+		t.Errorf("querySeeds error = %v, seed errors = %v; want no error, and the third seed rejected as a duplicate",
 			err, first.failed)
 	}
 }
@@ -90,11 +93,11 @@ func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 			return err
 		}
 		if ask("127.0.0.1:1") == nil {
-			t.Error("a copy at another address is not refused")
+			t.Error("a node with the same ID at another address was not rejected")
 		}
 		for i := range maxConflicts + 1 {
 			if err := ask(joiner.Network.PeerAddr()); (err != nil) != (i == maxConflicts) {
-				t.Errorf("attempt %d: %v", i, err)
+				t.Errorf("attempt %d: error = %v, want an error only on attempt %d", i, err, maxConflicts)
 			}
 		}
 	})
@@ -107,7 +110,7 @@ func TestBootstrap_NodeKeepsAnnouncingItselfAfterAStrangerHasRefusedIt(t *testin
 		joiner.Network.Close()
 		startSearch(t, addr, []string{addr})
 		if founder.announce(t.Context(), founder.Network.Describe(), 1) {
-			t.Error("announce treats the refusal as the node's removal, want it to retry")
+			t.Error("announce = true after a rejection by an unrelated node, want false so that it is retried")
 		}
 	})
 }
@@ -118,11 +121,12 @@ func TestClaim_NodeRefusesWritesUntilItsAddressIsUnclaimedForAWhile(t *testing.T
 		m.WrongCluster(ring.NodeID{8}, ring.NodeID{9})
 		time.Sleep(claimDuration) // on the simulated clock
 		if m.expireClaim(); !m.Own.AddressClaimed.Load() || !strings.Contains(m.Detached(), "--join") {
-			t.Errorf("too early: %q", m.Detached())
+			t.Errorf("before the claim expires: Detached() = %q, want a claimed address and a mention of --join",
+				m.Detached())
 		}
 		time.Sleep(time.Millisecond)
 		if m.expireClaim(); m.Own.AddressClaimed.Load() || m.Detached() != "" {
-			t.Errorf("afterwards: %q", m.Detached())
+			t.Errorf("after the claim expires: Detached() = %q, want an empty string and no claim", m.Detached())
 		}
 	})
 }

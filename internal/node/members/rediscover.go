@@ -47,6 +47,6 @@ func (m *Member) identifyPeer(ctx context.Context, addr string) {
 		return
 	}
 	if m.Peers.SetHint(info.Node, addr) {
-		m.Logger.Info("found a peer with --join", "peer", info.Node, "addr", addr)
+		m.Logger.Info("found a peer at a --join address", "peer", info.Node, "addr", addr)
 	}
 }

@@ -144,7 +144,7 @@ func (s *Sentinel) store(ctx context.Context, key, value string) error {
 	defer cancel()
 	_, err := s.Meta.Commit(ctx, &meta.SetSetting{Key: key, Value: value})
 	if err != nil {
-		s.Logger.Debug("cannot change the master of Sentinel clients", "err", err)
+		s.Logger.Debug("failed to change the master for Sentinel clients", "err", err)
 	}
 	return err
 }

@@ -34,21 +34,21 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 		c.OnTopology(func() { told++ })
 		alone, first := c.Topology()
 		if len(alone.Nodes) != 1 || alone.Nodes[0].Address != "" {
-			t.Errorf("before the node has had peers: %+v", alone)
+			t.Errorf("before the node has had peers: Topology() = %+v, want one node without an address", alone)
 		}
 		if err := dir.MarkHadPeers(); err != nil {
 			t.Fatal(err)
 		}
 		c.Leaders.Set(partition.GroupID(0), 7, joiner.Network.Self())
 		if cached, _ := c.Topology(); cached != alone {
-			t.Error("the topology is not cached")
+			t.Error("Topology() was rebuilt without a call to Invalidate, want the cached value")
 		}
 		c.Invalidate()
 		now, second := c.Topology()
 		p := now.Partitions[0]
 		if second <= first || told != 1 || p.Term != 7 || now.Nodes[p.Leader].Address != joiner.Network.Describe().Addr {
-			t.Errorf("topology %d after %d, %d notifications: %+v; "+
-				"want a higher number, 1 notification and the new leader", second, first, told, now)
+			t.Errorf("after Invalidate: number %d (previously %d), %d notifications, topology %+v; want a "+
+				"higher number, 1 notification and the new leader", second, first, told, now)
 		}
 	})
 }

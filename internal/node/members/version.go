@@ -40,7 +40,7 @@ func (m *Member) RaiseVersionIfAlone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	if !m.Meta.Sync(ctx, helloTimeout) {
-		return errors.New("the meta group has not elected its leader in time")
+		return errors.New("timed out waiting for the meta group to elect a leader")
 	}
 	op := m.RaiseVersion()
 	if op == nil {

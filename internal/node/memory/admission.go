@@ -114,7 +114,8 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	// partitions.
 	small := len(entry) <= smallEntry && a.bytes <= Slack(limit)/4 && a.estimator.Plain(entry)
 	if !small && a.group.Stalled() {
-		return r, wal.BusyError("the partition is executing a long write; try again, and look for it in SLOWLOG")
+		return r, wal.BusyError("the partition is busy executing a long-running write; try again, and " +
+			"check SLOWLOG to identify that write")
 	}
 	g := a.estimate(table, entry, a.bytes)
 	if err := l.admitOverdraft(g.Overdraft, a.group); err != nil {
@@ -143,7 +144,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	case l.awaitsIndexes(proposedByAll):
 		return r, errIndexing
 	case pending > 0 && l.Usage.Data()+pending > limit+Slack(limit):
-		return r, wal.BusyError("the writes in progress may use up memory-limit; try again, or raise it")
+		return r, wal.BusyError("writes in progress may use up memory-limit; try again, or raise memory-limit")
 	case !l.fits(g.Least):
 		return r, ErrLimit
 	}

@@ -18,7 +18,7 @@ import (
 const worstIndexFactor = 32
 
 const errIndexing = wal.BusyError(
-	"documents that are not indexed yet may use up memory-limit; try again, or raise it")
+	"documents that are waiting to be indexed may use up memory-limit; try again, or raise memory-limit")
 
 // backlogs aggregates the Backlogs of all search indexes on a node.
 type backlogs struct {

@@ -31,20 +31,24 @@ func TestLimiter_ShortBudgetDelaysThenRefusesOrEvictsAndRecovers(t *testing.T) {
 			taken := budget.Room() + 1<<19
 			budget.AddTables(taken)
 			if err := n.Admit(command.Growth{Adds: true}); !errors.Is(err, wal.ErrBusy) || n.Full() {
-				t.Errorf("%s: at first, a write gets %v, want it to wait", policy, err)
+				t.Errorf("%s: at the start of the shortage, Admit = %v, want wal.ErrBusy from a node "+
+					"that is not full", policy, err)
 			}
 			if err := n.Admit(command.Growth{}); err != nil {
-				t.Errorf("%s: a deletion gets %v", policy, err)
+				t.Errorf("%s: Admit of a deletion = %v, want nil", policy, err)
 			}
 			time.Sleep(10 * time.Second)
 			evicted := n.Evictor.Evicted.Load() > 0
 			if n.Full() == evicts || evicted != evicts || n.Usage.Data() < limit*7/8 {
-				t.Errorf("%s: later, full is %t, evicted is %t, and %d bytes are left", policy, n.Full(), evicted, n.Usage.Data())
+				t.Errorf("%s: after 10 s, full = %t, evicted = %t, data = %d bytes; want %t, %t and at "+
+					"least 7/8 of the limit",
+					policy, n.Full(), evicted, n.Usage.Data(), !evicts, evicts)
 			}
 			budget.AddTables(-taken)
 			time.Sleep(time.Second)
 			if n.Usage.Limit() != limit || n.UnderPressure() {
-				t.Errorf("%s: after the shortage, the limit is %d, and pressure is %t", policy, n.Usage.Limit(), n.UnderPressure())
+				t.Errorf("%s: after the shortage, Limit() = %d, UnderPressure() = %t; want the original "+
+					"limit and false", policy, n.Usage.Limit(), n.UnderPressure())
 			}
 		})
 	}
@@ -57,15 +61,15 @@ func TestIntake_RefusesNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
 	n.Usage.Within(budget)
 	budget.AddTables(budget.Size() + 1)
 	if err := n.Intake.AdmitUncommitted(false); err != nil {
-		t.Errorf("below the memory limit, a write gets %v", err)
+		t.Errorf("below the memory limit: AdmitUncommitted = %v, want nil", err)
 	}
 	n.fill("key", limit*3/2)
 	if err := n.Intake.AdmitUncommitted(false); !errors.Is(err, ErrNoRoom) {
-		t.Errorf("above the ceiling, a write gets %v, want %v", err, ErrNoRoom)
+		t.Errorf("above the ceiling: AdmitUncommitted = %v, want %v", err, ErrNoRoom)
 	}
 	budget.AddTables(-budget.Size())
 	if err := n.Intake.AdmitUncommitted(false); err != nil {
-		t.Errorf("with room in the budget, a write gets %v", err)
+		t.Errorf("with free memory in the budget: AdmitUncommitted = %v, want nil", err)
 	}
 }
 
@@ -106,7 +110,7 @@ func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
 				want = ErrBudgetShort
 			}
 			if alone := n.Admit(growth); alone != want || atLeader != want {
-				t.Errorf("%s after %d thresholds: %v, and %v at its leader, want %v",
+				t.Errorf("%s after %d thresholds: Admit = %v, AdmitProposal on the leader = %v; want %v from both",
 					line, thresholds, alone, atLeader, want)
 			}
 			budget.AddTables(budget.Headroom()/8 + 1)

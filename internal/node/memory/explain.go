@@ -16,13 +16,14 @@ func (l *Limiter) Exhausted() bool {
 // memory limit, and what they can do about it.
 func (l *Limiter) Explain() string {
 	if l.TableFull() {
-		return "the memory is full in one partition, whose table is at its capacity: delete keys, or split the partition"
+		return "the memory is full in one partition, whose table has reached its maximum size: delete " +
+			"keys, or split the partition"
 	}
 	const mib = 1 << 20
 	usage := l.Usage
 	state := "its memory is full"
 	if !l.over() {
-		state = "they do not fit into its memory"
+		state = "they do not fit in its memory"
 	}
 	state += fmt.Sprintf(" (%.1f MiB used, memory limit %.1f MiB)", float64(usage.Data())/mib, float64(usage.Limit())/mib)
 
@@ -38,7 +39,7 @@ func (l *Limiter) Explain() string {
 	case policy == nil:
 		advice += ", set an eviction policy if this is a cache"
 	case policy.volatile:
-		state += ", and its eviction policy can delete only keys with an expiry"
+		state += ", and its eviction policy only evicts keys that have an expiry time"
 		advice += ", choose an allkeys policy"
 	}
 	return state + ": " + advice + ", or delete keys ('vega-client memory' finds the biggest)"

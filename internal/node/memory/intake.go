@@ -32,7 +32,7 @@ type Intake struct {
 
 // ErrDoesNotFit is returned for an entry or snapshot that would take the data too far above the
 // memory limit.
-var ErrNoRoom = errors.New("the data does not fit into the memory-limit of this replica's node")
+var ErrNoRoom = errors.New("the data does not fit within memory-limit on this replica's node")
 
 // errReserved postpones the decision until the entries or snapshots that were accepted earlier have
 // been applied.

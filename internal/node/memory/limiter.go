@@ -18,8 +18,8 @@ import (
 // ErrLimit is returned for a write that would add data to a node that has reached its memory limit.
 // The write was not executed.
 var ErrLimit = errors.New(
-	"a node with a copy of this partition has reached its memory limit, or the partition its capacity; " +
-		"delete something, or raise memory-limit or the limit of the container there")
+	"a node with a replica of this partition has reached its memory limit, or the partition has reached " +
+		"its maximum size; delete some keys, or raise memory-limit or the container's limit on that node")
 
 // MinLimit is the smallest memory limit, in bytes, that allows any data. Applications set a lower
 // value, as in "maxmemory 1", to make the server reject all writes that add data.
@@ -173,7 +173,8 @@ func (l *Limiter) UnderPressure() bool {
 
 // errFreeing delays a write while the evictor or table maintenance is behind.
 const errFreeing = wal.BusyError(
-	"memory-limit is reached, or the limit of the container, and memory is being freed; try again, or raise it")
+	"the node has reached memory-limit or its container's limit, and memory is being freed; try again, or " +
+		"raise the limit")
 
 // Admit decides whether a write to standalone partitions may proceed. growth is the sum of
 // Admission.Estimate over the write's entries. Admit returns an error that matches wal.ErrBusy if

@@ -120,11 +120,12 @@ func TestLimiter_RefusesAtTheLimitUnlessItCanEvict(t *testing.T) {
 		n.standby = c.standby
 		n.Evictor.SetEviction(c.policy)
 		if n.Refuses() {
-			t.Errorf("%+v: an empty node refuses writes", c)
+			t.Errorf("%+v: ShouldReject() = true on an empty node, want false", c)
 		}
 		n.fill("key", testLimit*9/8)
 		if n.Refuses() != c.refuses || n.Refused.Load() > 0 != c.refuses || n.Evictor.Evicted.Load() == 0 != c.refuses {
-			t.Errorf("%+v: %d writes refused, %d keys evicted", c, n.Refused.Load(), n.Evictor.Evicted.Load())
+			t.Errorf("%+v: above the limit, %d writes were rejected and %d keys were evicted; want either "+
+				"rejections or evictions, as the case specifies", c, n.Refused.Load(), n.Evictor.Evicted.Load())
 		}
 	}
 }
@@ -133,13 +134,13 @@ func TestLimiter_ClaimsOfAllScriptsStayBelowTheCeiling(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	var first, second Claim
 	if !n.SetClaim(&first, testLimit) || n.SetClaim(&second, testLimit) {
-		t.Fatal("exactly one claim of the size of the limit must fit")
+		t.Fatal("of two claims as large as the limit, want the first to succeed and the second to fail")
 	}
 	if !n.SetClaim(&second, 1000) {
-		t.Error("a small claim is refused")
+		t.Error("SetClaim(1000) = false, want a small claim to always succeed")
 	}
 	if !n.SetClaim(&first, 0) || !n.SetClaim(&second, testLimit) {
-		t.Error("the memory of an ended claim is not free")
+		t.Error("SetClaim = false after the first claim was released, want true")
 	}
 }
 
@@ -152,10 +153,10 @@ func TestEvictor_TakesOldKeysFirstAndNoProtectedOnes(t *testing.T) {
 	for n.Evictor.Needed() && n.Evictor.round() {
 	}
 	if n.Usage.Data() > testLimit || n.Usage.Data() < testLimit/10*9 {
-		t.Errorf("%d bytes are left", n.Usage.Data())
+		t.Errorf("after eviction, Data() = %d, want between 0.9 and 1 times the limit", n.Usage.Data())
 	}
 	if n.count("locked", locked) < locked || n.count("old", old) == old || n.count("new", recent) < recent {
-		t.Errorf("left: %d of %d locked keys, %d of %d old and %d of %d new ones",
+		t.Errorf("%d of %d locked, %d of %d old and %d of %d new keys remain; want only old keys to be evicted",
 			n.count("locked", locked), locked, n.count("old", old), old, n.count("new", recent), recent)
 	}
 }
@@ -168,13 +169,13 @@ func TestEvictor_TakesOneStepForAFullFollowerAndNoneForADeadOne(t *testing.T) {
 		n.followerReports(peers.OverMemory | largestStep<<peers.StepShift)
 		time.Sleep(peers.SilentMs * time.Millisecond)
 		if n.Evictor.round() {
-			t.Fatal("keys were evicted for a dead node")
+			t.Fatal("round() evicted keys on behalf of a dead follower, want no evictions")
 		}
 		n.peers.Connected(follower.Node, 1)
 		for n.Evictor.round() { // without a new report, the follower's flag stays set
 		}
 		if percent := n.Usage.Data() * 100 / testLimit; percent < 70 || percent > 76 {
-			t.Errorf("%d %% of the data are left, want three quarters", percent)
+			t.Errorf("%d%% of the data remains, want about three quarters", percent)
 		}
 	})
 }
@@ -191,7 +192,8 @@ func TestEvictor_TakesTheNextStepOnlyWhenTheFollowerHasTheLastOne(t *testing.T) 
 			for n.Evictor.round() {
 			}
 			if got := n.Usage.Data() * 100 / testLimit; got < step.wantPercent-5 || got > step.wantPercent+1 {
-				t.Fatalf("with a lag of %d ms, %d %% are left, want %d %%", step.lagMs, got, step.wantPercent)
+				t.Fatalf("with a lag of %d ms, %d%% of the data remains, want about %d%%",
+					step.lagMs, got, step.wantPercent)
 			}
 		}
 	})
@@ -215,7 +217,7 @@ func TestAdmission_IgnoresAFullFollowerThatIsStuckOrSilent(t *testing.T) {
 			time.Sleep(c.silence)
 			n.peers.SetLags(map[ring.NodeID]raftgroup.Lag{follower.Node: c.lag})
 			if got := n.FollowersRefuse(n); got != c.refuses {
-				t.Errorf("the follower is %s: FollowersRefuse = %v, want %v", c.name, got, c.refuses)
+				t.Errorf("follower is %s: ShouldRejectForFollowers = %v, want %v", c.name, got, c.refuses)
 			}
 		}
 	})
@@ -225,18 +227,18 @@ func TestIntake_TakesTheWritesInFlightEvenWhilePaused(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	n.fill("key", 2*testLimit) // as if the limit had been lowered
 	if err := n.Intake.AdmitCommitted(1); err != ErrNoRoom || !n.Intake.Paused() {
-		t.Fatalf("AdmitCommitted = %v, want ErrNoRoom and a pause", err)
+		t.Fatalf("AdmitCommitted = %v, want ErrDoesNotFit and a pause", err)
 	}
 	n.Intake.SetOutdated(true)
 	if flags := n.Flags(); flags != 0 {
-		t.Errorf("an outdated node reports the flags %b, want none", flags)
+		t.Errorf("Flags() = %b on an outdated node, want 0", flags)
 	}
 	if err := n.Intake.AdmitUncommitted(false); err != nil {
 		t.Errorf("AdmitUncommitted = %v right after the pause, want nil", err)
 	}
 	n.fill("more", 2*testLimit*5/4)
 	if err := n.Intake.AdmitUncommitted(false); err != ErrNoRoom {
-		t.Errorf("AdmitUncommitted = %v after another quarter, want ErrNoRoom", err)
+		t.Errorf("AdmitUncommitted = %v after the data grew by another quarter, want ErrDoesNotFit", err)
 	}
 }
 
@@ -247,7 +249,7 @@ func TestLimiter_EvictsForANewReplicaOnlyWhileThatHelps(t *testing.T) {
 		want := func(when string, bytes int64, want bool) {
 			t.Helper()
 			if got := n.EvictsFor(bytes); got != want || (n.Flags() == peers.OverMemory) != want {
-				t.Fatalf("%s: EvictsFor = %v with the flags %b, want %v", when, got, n.Flags(), want)
+				t.Fatalf("%s: EvictsFor = %v with flags %b, want %v", when, got, n.Flags(), want)
 			}
 			time.Sleep(time.Second)
 		}
@@ -255,10 +257,10 @@ func TestLimiter_EvictsForANewReplicaOnlyWhileThatHelps(t *testing.T) {
 		n.Evictor.SetEviction("allkeys-lru")
 		want("the replica fits", testLimit/10, false)
 		for evicted := range int64(30) {
-			want("the replica shrinks", testLimit-evicted, true)
+			want("the shortfall decreases", testLimit-evicted, true)
 		}
 		for range roomTimeout/time.Second - 1 {
-			want("it has just stopped shrinking", testLimit, true)
+			want("the shortfall has just stopped decreasing", testLimit, true)
 		}
 		want("eviction frees nothing", testLimit, false)
 	})
@@ -275,16 +277,17 @@ func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T
 	}
 	for i, want := range []error{nil, nil, nil, nil, wal.ErrBusy} {
 		if err := propose(int64(i + 1)); !errors.Is(err, want) {
-			t.Fatalf("proposal %d: %v, want %v", i+1, err, want)
+			t.Fatalf("proposal %d: AdmitProposal error = %v, want %v", i+1, err, want)
 		}
 	}
 	a.Applied(putEntry(2, 0)) // implies that the first proposal was lost
 	if a.count.Load() != 2 || propose(6) != nil {
-		t.Errorf("%d reservations after the second entry was applied", a.count.Load())
+		t.Errorf("after the second entry was applied: %d reservations, want 2 and the next proposal to be admitted",
+			a.count.Load())
 	}
 	a.Expire(7, false)
 	if a.HasReservations() || n.proposed.Load()+n.computed.Load() != 0 {
-		t.Error("a node that no longer leads has reservations")
+		t.Error("reservations remain after the node lost its leadership, want none")
 	}
 }
 
@@ -295,17 +298,17 @@ func TestAdmission_RefusesForAFullFollowerExceptJustAfterTheLimitWasRaised(t *te
 		expect := func(when string, want error) {
 			t.Helper()
 			if _, err := a.AdmitProposal(n.table, putEntry(1, 10)); !errors.Is(err, want) {
-				t.Errorf("%s: %v, want %v", when, err, want)
+				t.Errorf("%s: AdmitProposal error = %v, want %v", when, err, want)
 			}
 		}
 		n.followerReports(peers.Pressure)
-		expect("the follower lags behind", wal.ErrBusy)
+		expect("the follower is under pressure", wal.ErrBusy)
 		n.followerReports(peers.OverMemory)
 		expect("the follower is full", ErrLimit)
 		n.SetMemoryLimit(2 * testLimit)
-		expect("its flags may be outdated", nil)
+		expect("the limit was just raised", nil)
 		time.Sleep(flagsDelay)
-		expect("it is still full", ErrLimit)
+		expect("the follower is still full", ErrLimit)
 	})
 }
 
@@ -317,16 +320,18 @@ func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
 		a := n.Clients.NewAccount(n)
 		oldest := command.Session{Seq: 1}
 		if large := a.Budget(oldest).Large; large < 256<<10 {
-			t.Errorf("an empty account admits %d bytes", large)
+			t.Errorf("empty account: budget for large replies = %d bytes, want at least 256 KiB", large)
 		}
 		a.Update(statemachine.Kept{statemachine.KeptLarge: 256 << 10})
 		if buffers.Used() != 256<<10 || n.Flags() != peers.RepliesFull || !a.MustReclaim() {
-			t.Errorf("a full account: %d bytes charged, flags %b, %+v", buffers.Used(), n.Flags(), a.Budget(oldest))
+			t.Errorf("full account: %d bytes charged, flags %b, budget %+v; want 256 KiB, RepliesFull, and "+
+				"MustReclaim() = true", buffers.Used(), n.Flags(), a.Budget(oldest))
 		}
 		a.Update(statemachine.Kept{})
 		n.followerReports(peers.RepliesFull)
 		if buffers.Used() != 0 || a.Budget(oldest).Large != command.NoReplyBudget {
-			t.Errorf("a full follower: %d bytes charged, %+v", buffers.Used(), a.Budget(oldest))
+			t.Errorf("full follower: %d bytes charged, budget %+v; want 0 and no budget for large replies",
+				buffers.Used(), a.Budget(oldest))
 		}
 	})
 }
@@ -349,7 +354,7 @@ func TestLimiter_RejectsEveryKindOfGrowthBeforeATableRunsOutOfAddresses(t *testi
 		}
 		for i, growth := range growths {
 			if err := n.Admit(growth); (err != nil) != (i < rejected) {
-				t.Errorf("Admit(%+v) = %v at %d%%, want an error: %t", growth, err, occupancy, i < rejected)
+				t.Errorf("Admit(%+v) = %v at %d%% occupancy, want error = %t", growth, err, occupancy, i < rejected)
 			}
 		}
 	}

@@ -24,8 +24,8 @@ import (
 // ErrBudgetShort delays a write that adds data while the process budget is short, on this node or
 // on a follower. Maintenance often frees enough memory, but that is not guaranteed, so the caller
 // must return ErrLimit instead if this error persists.
-const ErrBudgetShort = wal.BusyError("a node is short of memory, and is trying to free some; try again, " +
-	"delete something, or raise memory-limit or the limit of the container")
+const ErrBudgetShort = wal.BusyError("a node is short of memory and is trying to free some; try again, " +
+	"delete some keys, or raise memory-limit or the container's limit")
 
 // waitReason returns the error for a write that has to wait because UnderPressure is true.
 func (l *Limiter) waitReason() error {

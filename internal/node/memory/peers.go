@@ -129,7 +129,8 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 		case full && flags&peers.Pressure != 0:
 			err = ErrBudgetShort
 		case flags&peers.Pressure != 0, evicts && stepOf(flags) >= laggingStep:
-			err = wal.BusyError("a follower has reached its memory-limit, and is freeing memory; try again, or raise it")
+			err = wal.BusyError("a follower has reached its memory-limit and is freeing memory; try again, " +
+				"or raise memory-limit")
 		}
 	}
 	return err

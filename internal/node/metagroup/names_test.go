@@ -29,7 +29,7 @@ func TestLogger_NamesANodeAlsoAfterItsRemoval(t *testing.T) {
 				"said", "node "+id.String())
 			want := fmt.Sprintf(`part=test peer=%s err="node %[1]s: no file %v.log" tries=3 said="node %[1]s"`, name, id)
 			if !strings.Contains(out.String(), want) {
-				t.Errorf("the line is %swant %s", out.String(), want)
+				t.Errorf("got log line %swant it to contain %s", out.String(), want)
 			}
 		}
 		logs("02000000")
@@ -37,7 +37,7 @@ func TestLogger_NamesANodeAlsoAfterItsRemoval(t *testing.T) {
 		logs("db2", &meta.Join{Cluster: r.View().Cluster, Node: node})
 		logs("db2", &meta.Remove{Node: id}, &meta.Forget{Node: id})
 		if r.View().Member(id) != nil {
-			t.Error("the node is still a member")
+			t.Error("the node is still a member after Remove and Forget")
 		}
 	})
 }

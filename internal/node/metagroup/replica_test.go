@@ -34,11 +34,12 @@ func TestPropose_ChangesTheViewAndLeavesEarlierViewsAlone(t *testing.T) {
 		r, _ := start(t)
 		before := r.View()
 		if _, err := r.Commit(t.Context(), &meta.Pause{}); err != nil || !r.View().Paused || before.Paused {
-			t.Errorf("%v; paused: %v, in the earlier view: %v", err, r.View().Paused, before.Paused)
+			t.Errorf("Commit(Pause) error = %v, Paused = %v, Paused in the earlier view = %v; want "+
+				"nil, true, false", err, r.View().Paused, before.Paused)
 		}
 		var refused *wire.Error
 		if _, err := r.Commit(t.Context(), &meta.Drain{Node: ring.NodeID{7}}); !errors.As(err, &refused) {
-			t.Errorf("draining an unknown node: %v", err)
+			t.Errorf("Commit(Drain) of an unknown node: error = %v, want a *wire.Error", err)
 		}
 	})
 }
@@ -55,7 +56,7 @@ func TestProposeAs_RepeatedCommandTakesEffectOnce(t *testing.T) {
 			}
 		}
 		if r.View().Paused {
-			t.Error("the repeated command was executed again")
+			t.Error("Paused = true, want false because the retried Pause must not be executed again")
 		}
 	})
 }
@@ -64,11 +65,11 @@ func TestSync_MakesTheReplicaCurrentUnlessTheLoopHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, stop := start(t)
 		if r.Current() || !r.Sync(t.Context(), time.Minute) || !r.Current() {
-			t.Errorf("current: %v", r.Current())
+			t.Errorf("Current() = %v; want false before Sync, a successful Sync, and true afterward", r.Current())
 		}
 		stop()
 		if _, err := r.Propose(t.Context(), &meta.Pause{}); !errors.Is(err, nodeapi.ErrClosed) || r.Sync(t.Context(), time.Second) {
-			t.Errorf("after the end: %v", err)
+			t.Errorf("after the loop stopped: Propose error = %v, want ErrClosed and a failing Sync", err)
 		}
 	})
 }
@@ -84,7 +85,7 @@ func TestRestore_TakesASnapshotAndRefusesAnIncompleteOne(t *testing.T) {
 		told := false
 		other.OnChange(func(view *meta.State) { told = view.Paused })
 		if other.Restore(at, b[:3]) == nil || other.View() != nil {
-			t.Error("three bytes count as a snapshot")
+			t.Error("Restore accepted a 3-byte snapshot, want an error and no state")
 		}
 		if err := other.Restore(at, b); err != nil || !told {
 			t.Errorf("Restore error = %v, pause reported: %v; want nil and true", err, told)
@@ -102,18 +103,19 @@ func TestSetting_HasItsDefaultUntilAValidValueIsSet(t *testing.T) {
 			{SettingArchive, "", "relative/path", "s3://bucket/prefix"},
 		} {
 			if _, err := ChangeSetting(c.key, c.bad); err == nil || Setting(r.View(), c.key) != c.initial {
-				t.Errorf("%s is %q, and %q: %v", c.key, Setting(r.View(), c.key), c.bad, err)
+				t.Errorf("Setting(%q) = %q, ChangeSetting to %q: error = %v; want %q and an error",
+					c.key, Setting(r.View(), c.key), c.bad, err, c.initial)
 			}
 			op, err := ChangeSetting(c.key, c.good)
 			if err == nil {
 				_, err = r.Commit(t.Context(), op)
 			}
 			if got := Setting(r.View(), c.key); err != nil || got != c.good {
-				t.Errorf("%s is %q: %v", c.key, got, err)
+				t.Errorf("after the change, Setting(%q) = %q, error = %v; want %q", c.key, got, err, c.good)
 			}
 		}
 		if _, err := ChangeSetting(SettingAgreedVersion, "99"); err == nil {
-			t.Error("an administrator can set the version of the peer protocol")
+			t.Error("ChangeSetting(SettingAgreedVersion) succeeded, want an error because the setting is internal")
 		}
 	})
 }
@@ -133,7 +135,7 @@ func TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition(t *testi
 			Settings:   []meta.Setting{{Key: SettingAgreedVersion, Value: c.version}, {Key: SettingLeaders, Value: c.leaders}},
 		}
 		if got := LeadersTogether(view); got != c.want {
-			t.Errorf("%+v: LeadersTogether returned %v", c, got)
+			t.Errorf("%+v: LeadersTogether = %v, want %v", c, got, c.want)
 		}
 	}
 }

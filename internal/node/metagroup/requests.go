@@ -62,7 +62,8 @@ func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) 
 			return result, nil
 		case <-ctx.Done():
 			return meta.Result{}, fmt.Errorf(
-				"the meta group has not agreed to %s in time: has it a leader and a majority? %w",
+				"the meta group did not commit %s in time; check that it has a leader and that a majority "+
+					"of its nodes are running: %w",
 				meta.OpName(op), ctx.Err())
 		case <-r.loop.Done(): // the node is shutting down or has failed
 			return meta.Result{}, nodeapi.ErrClosed

@@ -14,7 +14,8 @@ func TestDefinitions_EachSettingThatRelease030LacksHasAVersion(t *testing.T) {
 		partitions-per-node leaders keyspace-events archive archive-keep verify-interval min-replicas idle-time`)
 	for _, d := range Definitions() {
 		if v := newerSettings[d.Key]; slices.Contains(first, d.Key) == (v > clusterversion.Oldest) {
-			t.Errorf("the setting %s has version %d: list exactly the new settings in newerSettings", d.Key, v)
+			t.Errorf("setting %s has version %d in newerSettings, which must list exactly the settings "+
+				"added after release 0.3.0", d.Key, v)
 		}
 	}
 }

@@ -160,16 +160,16 @@ func (w raftWriter) queueSpaceFor(p *Partition) error {
 	loop := w.raftLoop
 	switch pendingBytes := loop.PendingBytes(); {
 	case pendingBytes >= 2*w.QueueBytes:
-		return wal.BusyError("the writes that wait for a majority have filled twice log-queue-bytes; " +
+		return wal.BusyError("writes that are waiting for a majority have reached twice log-queue-bytes; " +
 			"try again, and check the nodes' disks and network")
 	case loop.LogBytes() > w.QueueBytes+w.RaftLogBytes:
-		return wal.BusyError("the Raft logs in memory exceed their share by log-queue-bytes; " +
-			"try again, and look for a node that lags in vega-client cluster status")
+		return wal.BusyError("the in-memory Raft logs exceed their limit by more than log-queue-bytes; try " +
+			"again, and check vega-client cluster status for a lagging node")
 	case pendingBytes >= w.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
 		// Do not let a partition that is not making progress fill the rest of the queue, which the
 		// other partitions need.
-		return wal.BusyError("the partition makes no progress, and half of log-queue-bytes is in use; " +
-			"try again, and see vega-client cluster status")
+		return wal.BusyError("the partition is not making progress, and half of log-queue-bytes is in use; " +
+			"try again, and check vega-client cluster status")
 	}
 	return nil
 }

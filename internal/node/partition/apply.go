@@ -45,7 +45,8 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 		m.onSplit(p, f)
 	}
 	if err != nil && !statemachine.Refused(err) {
-		return fmt.Errorf("partition %d: written by a newer version? Start that version: %w", p.Number, err)
+		return fmt.Errorf("partition %d: cannot apply an entry; if a newer version wrote it, start that "+
+			"version instead: %w", p.Number, err)
 	}
 	p.raft.SetApplied(index)
 	p.set.Clock.Reached(timestamp)

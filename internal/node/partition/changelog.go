@@ -11,7 +11,7 @@ import (
 // ErrNoChangeLog is returned by a node that does not record a change log. Callers must not modify
 // it.
 var ErrNoChangeLog = wire.NewError(wire.Unsupported,
-	"this node keeps no change log: it needs a data directory, and a setting history other than 0")
+	"this node keeps no change log: it requires a data directory and a nonzero history setting")
 
 // Track returns the partition's change log, or nil if the node does not record one.
 func (p *Partition) Track() *recorder.Track {

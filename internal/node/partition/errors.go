@@ -29,7 +29,7 @@ func (e *NotLeaderError) Error() string {
 
 // ErrNoLeader is returned when this node does not know of a leader for the partition, for example
 // during an election or when there is no quorum. The request was not executed and never will be.
-var ErrNoLeader = errors.New("the partition has no leader at present; try again in a moment")
+var ErrNoLeader = errors.New("the partition currently has no leader; try again in a moment")
 
 // detailedError matches a sentinel error such as ErrNoLeader, but has a more specific message.
 type detailedError struct {
@@ -49,7 +49,8 @@ var ErrTransferring error = &detailedError{
 
 // NoLeaderError returns an error that matches ErrNoLeader and names the partition.
 func NoLeaderError(partition int) error {
-	const format = "partition %d has no leader at present, so nothing was executed: it may have no majority"
+	const format = "partition %d has no leader at present, so nothing was executed; a majority of its " +
+		"replicas may be unavailable"
 	return &detailedError{ErrNoLeader, fmt.Sprintf(format, partition)}
 }
 
@@ -68,7 +69,7 @@ var ErrCheckFailed = errors.New("a key has changed")
 // ErrLocked is returned for a request that waited too long for a prepared transaction to release
 // its locks. The request was not executed.
 var ErrLocked = errors.New(
-	"a transaction across partitions has locked the key, and waits for a partition without a leader; try again")
+	"a transaction across partitions has locked the key and is waiting for a partition that has no leader; try again")
 
 // LockedError returns an error that matches ErrLocked and names the participants of the transaction
 // that holds l. l may be nil.
@@ -76,18 +77,19 @@ func LockedError(l *Locks) error {
 	if l == nil {
 		return ErrLocked
 	}
-	const format = "a transaction across the partitions %v has locked the key, so nothing was executed: " +
-		"one of them, or partition 0, may have no majority"
+	const format = "a transaction across the partitions %v has locked the key, so nothing was executed; " +
+		"one of them, or partition 0, may have lost its majority"
 	return &detailedError{ErrLocked, fmt.Sprintf(format, l.Participants)}
 }
 
 // ErrClockBehind is returned for a txn.Prepare whose timestamp is far ahead of this node's clock.
 // Rejecting it keeps a wrong clock from affecting other partitions.
-var ErrClockBehind = errors.New("the clock of a partition's leader is more than 10 s behind that of the transaction")
+var ErrClockBehind = errors.New("the clock of a partition's leader is more than 10 s behind the " +
+	"transaction's timestamp")
 
 // ErrAddressClaimed is returned for writes while peers.Own.AddressClaimed is set.
-var ErrAddressClaimed = errors.New("members of another cluster expect one of their " +
-	"nodes at this node's peer address, so it takes no writes: see its log or /readyz")
+var ErrAddressClaimed = errors.New("this node is rejecting writes because members of another cluster " +
+	"expect one of their nodes at its peer address; see its log or /readyz")
 
 // NoReplicasError returns the error for a write that would be stored on too few replicas. The write
 // was not executed.
@@ -108,10 +110,11 @@ func StatusOf(err error) (status wire.Status, text string, ok bool) {
 	case errors.Is(err, wal.ErrBusy):
 		status = wire.Busy
 	case errors.Is(err, wal.ErrNoSpace):
-		return wire.NoSpace, "no disk space for the log; reads work, and writes work again when there is space", true
+		return wire.NoSpace, "no disk space for the log; reads still work, and writes will resume when " +
+			"space is available", true
 	case errors.Is(err, wal.ErrTooLarge):
-		return wire.TooLarge, "the write exceeds the maximum size of a log record; split it, " +
-			"or restart with a higher log-segment-bytes (a record has half of it, up to 1 GiB)", true
+		return wire.TooLarge, "the write exceeds the maximum size of a log record; split it, or restart " +
+			"with a higher log-segment-bytes (the maximum is half of that setting, up to 1 GiB)", true
 	case errors.Is(err, wal.ErrClosed):
 		return wire.ShuttingDown, "the server is shutting down", true
 	case errors.Is(err, memory.ErrLimit):

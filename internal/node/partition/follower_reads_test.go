@@ -32,12 +32,12 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 			t.Fatalf("BeginRead = %+v, %v; want a grant that waits at the follower", grant, err)
 		}
 		if err := <-answer; err == nil || time.Since(began) != followerReadTimeout {
-			t.Fatalf("the read returned after %v with %v, want an error after %v",
+			t.Fatalf("read returned after %v with error %v, want an error after %v",
 				time.Since(began), err, followerReadTimeout)
 		}
 		time.Sleep(time.Hour)
 		if r.Follows(p) {
-			t.Error("further reads would pile up at the worker")
+			t.Error("Follows() = true while the loop is blocked, want false so that reads do not pile up")
 		}
 		stopped := make(chan struct{})
 		close(stopped)
@@ -48,11 +48,12 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 		defer log.Close()
 		s.raftLoop.Run(stopped, raftgroup.Environment{Log: log}) // finally completes the read
 		if len(answer) > 0 || r.Follows(p) {
-			t.Errorf("after the late answer: %d more answers, and Follows is %v", len(answer), r.Follows(p))
+			t.Errorf("after the late completion: %d extra results, Follows() = %v; want 0, false",
+				len(answer), r.Follows(p))
 		}
 		time.Sleep(followerPauseMs * time.Millisecond)
 		if !r.Follows(p) {
-			t.Error("the follower never tries again")
+			t.Error("Follows() = false after the pause, want true")
 		}
 	})
 }
@@ -68,7 +69,7 @@ func TestFollowerRead_TimeIsNotBeforeTheLogsUnlessThatIsWrong(t *testing.T) {
 		p.raft.shared.LeaderTime.Store(leader)
 		p.raft.EndApply(logTime)
 		if got := p.LeaderTime(); got != want {
-			t.Errorf("with the log time %d: %d, want %d", logTime, got, want)
+			t.Errorf("with log time %d, LeaderTime() = %d, want %d", logTime, got, want)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done 
 	if prepares && len(prepare.Body) > 0 {
 		body, err := w.set.Commands.SplitCommit(prepare.Body)
 		if err != nil {
-			return fmt.Errorf("batch %v, partition %d: %w", prepare.ID, p.Number, err)
+			return fmt.Errorf("transaction %v, partition %d: %w", prepare.ID, p.Number, err)
 		}
 		message.writes = prepare.Body
 		message.aheadMs = body.Time - now

@@ -16,7 +16,8 @@ func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 		true:  command.AppendDelete(command.Begin(nil), []byte("k"), command.DeleteOp{}),
 	}
 	if p.Found(7) != 0 || p.Missing() != 0 || p.Latest() != 0 {
-		t.Error("entries from before the start are durable")
+		t.Errorf("before any write: Found(7) = %d, Missing() = %d, Latest() = %d; want all 0",
+			p.Found(7), p.Missing(), p.Latest())
 	}
 	removed := uint64(0)
 	for index := uint64(8); index < 100; index++ {
@@ -32,11 +33,13 @@ func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 				least = 10 * version
 			}
 			if got := p.Found(version); got < least || (index-version < recentPositions && got != least) {
-				t.Fatalf("version %d of %d depends on position %d, it is at %d", version, index, got, least)
+				t.Fatalf("Found(%d) after entry %d = %d, want at least %d (exactly, for a recent entry)",
+					version, index, got, least)
 			}
 		}
 		if p.Missing() != removed || p.Latest() != pos {
-			t.Fatalf("after entry %d: %d and %d, want %d and %d", index, p.Missing(), p.Latest(), removed, pos)
+			t.Fatalf("after entry %d: Missing() = %d, Latest() = %d; want %d, %d",
+				index, p.Missing(), p.Latest(), removed, pos)
 		}
 	}
 }

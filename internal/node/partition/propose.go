@@ -19,7 +19,7 @@ import (
 type raftWriter struct{ *Set }
 
 // errSeveralGroups indicates a bug in the caller.
-var errSeveralGroups = errors.New("a write to several Raft groups needs a transaction")
+var errSeveralGroups = errors.New("a write to several Raft groups requires a transaction")
 
 func (w raftWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
 	large := len(entry) > buffers.Small && p.Leads()

@@ -116,7 +116,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		checkBegin(t, overdue, wire.Linearizable, noArg, notLeader)
 	})
 
-	t.Run("only the level lease uses a lease", func(t *testing.T) {
+	t.Run("only lease reads use the lease", func(t *testing.T) {
 		checkBegin(t, stateWith(leaderStatus), wire.Lease, noArg, waitsFor(wire.Linearizable))
 		checkBegin(t, leaderWithLease(t), wire.Lease, noArg, readsNow(wire.Lease))
 		checkBegin(t, leaderWithLease(t), wire.Linearizable, noArg, waitsFor(wire.Linearizable))
@@ -129,7 +129,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		checkBegin(t, r, wire.Lease, noArg, catchesUp)
 	})
 
-	t.Run("the time of a suspend counts", func(t *testing.T) {
+	t.Run("time spent suspended counts", func(t *testing.T) {
 		r := leaderWithLease(t)
 		r.now = func() raftgroup.Instant { return raftgroup.Instant{Monotonic: readTime, Wall: readTime + 2000} }
 		checkBegin(t, r, wire.Lease, noArg, waitsFor(wire.Linearizable))
@@ -209,7 +209,7 @@ func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
 			r.End(g)
 		})
 		if allocs != 0 {
-			t.Errorf("a read at level %v makes %v allocations, want none", level, allocs)
+			t.Errorf("a read at level %v allocates %v times, want 0", level, allocs)
 		}
 	}
 }

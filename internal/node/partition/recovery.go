@@ -69,7 +69,8 @@ func (p *Partition) replay(e raftgroup.Entry) (err error) {
 		conf, err = p.group.Configuration().Replay(&e)
 	}
 	if err != nil && !statemachine.Refused(err) {
-		return fmt.Errorf("partition %d, index %d of its log: written by a newer version? Start that version: %w",
+		return fmt.Errorf("partition %d: cannot apply entry %d of its log; if a newer version wrote it, "+
+			"start that version instead: %w",
 			p.Number, e.Index, err)
 	}
 	if e.Type != raftgroup.RecordEntry {

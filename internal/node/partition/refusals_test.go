@@ -51,7 +51,7 @@ func TestBackpressure_WaitForMemoryEndsInAnError(t *testing.T) {
 			}
 			err := p.limitMemoryWait(memory.ErrBudgetShort)
 			if err != want {
-				t.Fatalf("after %v, a write gets %v, want %v", time.Since(start), err, want)
+				t.Fatalf("after %v, limitMemoryWait returned %v, want %v", time.Since(start), err, want)
 			}
 			p.noteOutcome(put, err)
 			p.noteOutcome(deletion, nil)

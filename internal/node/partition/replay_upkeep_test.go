@@ -16,7 +16,7 @@ func replayAt(t *testing.T, p *Partition, logTime int64, entry []byte) {
 	command.SetTimestamp(entry, logTime)
 	e := raftgroup.Entry{Type: raftgroup.RecordEntry, Index: p.State().Index + 1, Term: 1, Payload: entry}
 	if err := p.Replay(e); err != nil {
-		t.Errorf("replay of entry %d: %v", e.Index, err)
+		t.Errorf("Replay(entry %d): %v", e.Index, err)
 	}
 }
 
@@ -43,7 +43,8 @@ func TestReplay_FreesMemoryAsItGoes(t *testing.T) {
 						replayAt(t, p, now, entryAt(now))
 					}
 					if s := p.Table.Stats(); s.Held+s.Dirty > 6<<20 {
-						t.Errorf("partition %d has %d resident bytes, and hardly any data", p.Number, s.Held+s.Dirty)
+						t.Errorf("partition %d holds %d resident bytes for almost no live data, want at most 6 MiB",
+							p.Number, s.Held+s.Dirty)
 					}
 				})
 			}
@@ -66,7 +67,7 @@ func TestReplay_KeepsWatchedKeysAndUsesTheLogTimeOfEachPartition(t *testing.T) {
 	}
 	for key, want := range map[string]bool{"watched": true, "expired": false, "live": true} {
 		if stored := behind.Table.ValueBytes([]byte(key)) > 0; stored != want {
-			t.Errorf("key %q is in the table: %v, want %v", key, stored, want)
+			t.Errorf("key %q in table = %v, want %v", key, stored, want)
 		}
 	}
 }
@@ -94,7 +95,8 @@ func TestTables_WasteLittleOfASmallLimitWithAnyNumberOfPartitions(t *testing.T) 
 			waste += stats.Held - stats.Bytes
 		}
 		if waste > limit/8 {
-			t.Errorf("%d partitions: %d bytes are free in spans", partitions, waste)
+			t.Errorf("with %d partitions, %d bytes in spans are unused, want at most %d",
+				partitions, waste, limit/8)
 		}
 	}
 }

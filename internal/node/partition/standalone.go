@@ -43,7 +43,7 @@ func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Wai
 func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
 	for i := range parts {
 		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number,
-			"parts are in the order of their partitions")
+			"parts must be sorted by partition number")
 		parts[i].Partition.mu.Lock()
 	}
 	defer func() {
@@ -210,7 +210,7 @@ func (p *Partition) prepare(now int64, entry []byte) {
 		// Validate the entry before it is logged, because every future startup must be able to
 		// replay it.
 		err := p.set.Commands.Validate(entry)
-		invariants.Check(err == nil, "an entry that cannot be applied is never proposed: %v", err)
+		invariants.Check(err == nil, "proposed an entry that cannot be applied: %v", err)
 	}
 }
 

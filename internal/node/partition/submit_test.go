@@ -52,9 +52,9 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 		prepare func(s *Set)
 		want    error
 	}{
-		{"the node closes", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
+		{"node is closing", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
 		{
-			"its address is claimed", func(s *Set) { pretendRaft(s, true); s.Own.AddressClaimed.Swap(true) },
+			"address is claimed", func(s *Set) { pretendRaft(s, true); s.Own.AddressClaimed.Swap(true) },
 			ErrAddressClaimed,
 		},
 		{"a standby", func(s *Set) {
@@ -69,10 +69,10 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 		c.prepare(s)
 		p := s.all[0]
 		if _, err := s.Writer.Submit(p, s.Now(), incr("a"), newOutcome()); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", c.name, err, c.want)
+			t.Errorf("%s: Submit returned %v, want %v", c.name, err, c.want)
 		}
 		if p.State().Index != 0 || s.raftLoop.PendingBytes() != 0 {
-			t.Errorf("%s: the write has gone on", c.name)
+			t.Errorf("%s: the rejected write was applied or proposed", c.name)
 		}
 	}
 }
@@ -86,8 +86,8 @@ func TestAdmit_RefusesOnEveryWritePathOfASingleNode(t *testing.T) {
 		change func(s *Set)
 		want   error
 	}{
-		{"the node closes", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
-		{"it has become a standby", func(s *Set) {
+		{"node is closing", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
+		{"node became a standby", func(s *Set) {
 			s.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
 	} {
@@ -96,7 +96,7 @@ func TestAdmit_RefusesOnEveryWritePathOfASingleNode(t *testing.T) {
 		p := s.all[0]
 		now := s.Now()
 		if _, ok := w.LockStandalone(p, now, true); !ok {
-			t.Fatalf("%s: LockStandalone refuses before the change", c.name)
+			t.Fatalf("%s: LockStandalone failed before the state change, want success", c.name)
 		}
 		c.change(s)
 		errs := map[string]error{}
@@ -107,15 +107,15 @@ func TestAdmit_RefusesOnEveryWritePathOfASingleNode(t *testing.T) {
 		_, errs["SubmitAtomic"] = w.SubmitAtomic(t.Context(), parts(s), nil)
 		for way, err := range errs {
 			if !errors.Is(err, c.want) {
-				t.Errorf("%s: %s returns %v, want %v", c.name, way, err, c.want)
+				t.Errorf("%s: %s returned %v, want %v", c.name, way, err, c.want)
 			}
 		}
 		if _, ok := w.LockStandalone(p, now, true); ok {
 			p.UnlockStandalone()
-			t.Errorf("%s: LockStandalone lets a write begin", c.name)
+			t.Errorf("%s: LockStandalone succeeded after the state change, want failure", c.name)
 		}
 		if p.State().Index != 0 {
-			t.Errorf("%s: a write has gone on", c.name)
+			t.Errorf("%s: a rejected write was applied", c.name)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func TestLockStandalone_YieldsToAWriteLockWithoutEndingIt(t *testing.T) {
 		s.all[0].UnlockStandalone()
 	}
 	if ok || lock.Wanted() {
-		t.Errorf("locked: %v, wanted: %v", ok, lock.Wanted())
+		t.Errorf("under a write lock: LockStandalone ok = %v, Wanted() = %v; want false, false", ok, lock.Wanted())
 	}
 }
 
@@ -141,7 +141,7 @@ func TestAdmit_FollowerNamesTheLeader(t *testing.T) {
 	s.Leaders.Set(GroupID(0), 2, other)
 	_, err := s.Writer.Submit(s.all[0], s.Now(), incr("a"), newOutcome())
 	if to, ok := errors.AsType[*NotLeaderError](err); !ok || to.Addr != "other:6379" {
-		t.Errorf("got %v", err)
+		t.Errorf("Submit on a follower returned %v, want a NotLeaderError that points to other:6379", err)
 	}
 }
 
@@ -152,10 +152,11 @@ func TestSubmit_StandaloneWriteIsAppliedImmediatelyAndDurableLater(t *testing.T)
 	o := newOutcome()
 	pos, err := s.Writer.Submit(p, s.Now(), incr("a"), o)
 	if err != nil || o.result.Int != 1 || pos == 0 || p.Found(o.result.Version) != pos {
-		t.Fatalf("position %d, %+v, %v", pos, o.result, err)
+		t.Fatalf("Submit: position %d, result %+v, error %v; want result 1 and the entry's nonzero position",
+			pos, o.result, err)
 	}
 	if err := s.Log.AwaitSafe(t.Context(), pos); err != nil || !s.Log.Safe(pos) {
-		t.Errorf("the log is not safe: %v", err)
+		t.Errorf("AwaitSafe returned %v, want nil and the position to be safe", err)
 	}
 }
 
@@ -173,7 +174,7 @@ func TestSubmit_StandaloneWriteAllocatesNothing(t *testing.T) {
 		}
 	})
 	if allocations != 0 {
-		t.Errorf("%v allocations for each write", allocations)
+		t.Errorf("Submit allocates %v times per write, want 0", allocations)
 	}
 }
 
@@ -182,7 +183,7 @@ func TestSubmitAll_FailedCheckInOnePartitionStopsAllParts(t *testing.T) {
 	stale := command.AppendCheck(command.Begin(nil), []byte("b"), 7)
 	_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a")}, {Partition: s.all[1], Entry: stale}})
 	if err != ErrCheckFailed || s.all[0].Len() != 0 {
-		t.Errorf("%v, and %d keys", err, s.all[0].Len())
+		t.Errorf("SubmitAll returned %v and stored %d keys, want ErrCheckFailed and 0 keys", err, s.all[0].Len())
 	}
 }
 
@@ -191,7 +192,8 @@ func TestSubmitAll_NeverDividesAWriteAmongRaftGroups(t *testing.T) {
 	err := s.Writer.SubmitAndWait(t.Context(),
 		Part{Partition: s.all[0], Entry: incr("a")}, Part{Partition: s.all[1], Entry: incr("b")})
 	if err != errSeveralGroups || s.all[0].Len()+s.all[1].Len() != 0 {
-		t.Errorf("%v, and %d + %d keys", err, s.all[0].Len(), s.all[1].Len())
+		t.Errorf("SubmitAndWait returned %v and stored %d + %d keys, want errSeveralGroups and no keys",
+			err, s.all[0].Len(), s.all[1].Len())
 	}
 }
 
@@ -206,10 +208,11 @@ func TestWriteLock_AdmitsOnlyItsOwnerUntilItEnds(t *testing.T) {
 		return err
 	}
 	if owner, stranger := submit(lock), submit(nil); owner != nil || !errors.Is(stranger, wal.ErrBusy) || !lock.Release() {
-		t.Errorf("with the lock: %v for its owner, %v for others", owner, stranger)
+		t.Errorf("while locked: owner got %v, others got %v; want nil, wal.ErrBusy and a successful Release",
+			owner, stranger)
 	}
 	if owner, stranger := submit(lock), submit(nil); owner != ErrCheckFailed || stranger != nil {
-		t.Errorf("afterwards: %v for its owner, %v for others", owner, stranger)
+		t.Errorf("after Release: owner got %v, others got %v; want ErrCheckFailed, nil", owner, stranger)
 	}
 }
 
@@ -242,18 +245,19 @@ func TestSubmit_OnlyVoterOfARaftGroupAcknowledgesAfterApplying(t *testing.T) {
 			err = p.StartRaft(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: raftgroup.FirstReplica}}, nil)
 		})
 		if synctest.Wait(); err != nil || !p.Leads() {
-			t.Fatalf("the only voter does not lead: %v", err)
+			t.Fatalf("the only voter did not become leader (StartRaft error: %v)", err)
 		}
 
 		o := newOutcome()
 		if pos, err := s.Writer.Submit(p, s.Now(), incr("a"), o); pos != 0 || err != nil {
-			t.Fatalf("position %d, %v", pos, err)
+			t.Fatalf("Submit = %d, %v; want 0, nil", pos, err)
 		}
 		if err := <-o.entryWaiter; err != nil || o.result.Int != 1 {
 			t.Fatalf("the write returned %+v, %v; want 1", o.result, err)
 		}
 		if err := s.Reader.AwaitRead(t.Context(), p); err != nil || s.Reader.Applied(p) < o.result.Version {
-			t.Errorf("a linearizable read: %v, at index %d", err, s.Reader.Applied(p))
+			t.Errorf("AwaitRead returned %v at applied index %d, want nil at index %d or later",
+				err, s.Reader.Applied(p), o.result.Version)
 		}
 	})
 }

@@ -25,14 +25,14 @@ func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
 	g.receive(peer, frame(DiskFull, 5))
 	g.states.Connected(peer, 1)
 	if g.receive(peer, frame(0, 4)) || !g.states.HasFlag(peer, DiskFull) {
-		t.Error("an older frame has cleared the flag")
+		t.Error("a frame with an older sequence number was accepted or cleared DiskFull, want it ignored")
 	}
 	if g.states.relayed(peer, 2) || !g.states.Alive(peer, 1) {
-		t.Error("the relay has replaced the process that this node hears")
+		t.Error("a relayed boot ID replaced the process that this node hears directly, want it ignored")
 	}
 	g.states.Connected(peer, 2)
 	if !g.receive(peer, frame(Declining, 1)) || g.states.HasFlag(peer, DiskFull) {
-		t.Error("the first frame after a restart does not count")
+		t.Error("the first frame after a peer's restart was ignored, want it to replace the old flags")
 	}
 }
 
@@ -45,10 +45,12 @@ func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T)
 	s.Connected(near, 1)
 	s.recordRelayed(view, []ring.NodeID{far, near})
 	if !s.Silent(far) || s.Silent(near) {
-		t.Errorf("the relay hears neither; silent: far %v, near %v", s.Silent(far), s.Silent(near))
+		t.Errorf("relay reports both peers silent: Silent(far) = %v, Silent(near) = %v; want true, false",
+			s.Silent(far), s.Silent(near))
 	}
 	s.recordRelayed(view, nil)
 	if !s.Alive(far, 1) || s.inContact(far) {
-		t.Errorf("the relay hears the peer; alive %v, in contact %v", s.Alive(far, 1), s.inContact(far))
+		t.Errorf("relay hears the peer: Alive(far) = %v, inContact(far) = %v; want true, false",
+			s.Alive(far, 1), s.inContact(far))
 	}
 }

@@ -172,8 +172,8 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	host, _, _ := net.SplitHostPort(n.Addr()) // the listener's address is always well formed
 	if net.ParseIP(host).IsUnspecified() {
 		n.Close()
-		return fmt.Errorf("peer address %s is every address of this machine: "+
-			"say with --advertise-peer-addr which one others reach it by", n.Addr())
+		return fmt.Errorf("peer address %s is a wildcard address: use --advertise-peer-addr to specify the "+
+			"address at which others can reach this node", n.Addr())
 	}
 	n.self.PeerAddr = n.Addr()
 	return nil
@@ -195,8 +195,8 @@ func admission(o *transport.Options) string {
 // of their data directory.
 func (n *Network) admit(node ring.NodeID, boot uint64) error {
 	if view := n.meta.View(); view != nil && view.Tombstoned(node) {
-		return fmt.Errorf("the node %s was removed from the cluster: "+
-			"it can come back with a new data directory and --join", n.meta.NameOf(node))
+		return fmt.Errorf("node %s was removed from the cluster: it can come back with a new data "+
+			"directory and --join", n.meta.NameOf(node))
 	}
 	if n.Starts == nil {
 		return nil
@@ -260,7 +260,7 @@ func (n *Network) DialMember(ctx context.Context, addr string) (net.Conn, error)
 		}
 	}
 	if found == nil {
-		return nil, fmt.Errorf("no member of the cluster has the address %s", addr)
+		return nil, fmt.Errorf("no cluster member has the address %s", addr)
 	}
 	conn, err := n.DialRequests(ctx, found.ID)
 	if err != nil {
@@ -302,7 +302,7 @@ func (n *Network) CallEach(
 		all.Go(func() {
 			reply, err := n.CallNode(ctx, m.ID, kind, body)
 			if err != nil {
-				n.logger.Debug("a node does not answer a call", "node", m.ID, "call", kind, "err", err)
+				n.logger.Debug("call to peer failed", "node", m.ID, "call", kind, "err", err)
 				return
 			}
 			mu.Lock()
@@ -396,5 +396,5 @@ func (d dispatcher) Call(ctx context.Context, _ ring.NodeID, kind uint8, body []
 	if handle := d.calls[kind]; handle != nil {
 		return handle(ctx, body)
 	}
-	return nil, fmt.Errorf("unknown call %d: is this node of an older version?", kind)
+	return nil, fmt.Errorf("unknown call %d: this node may be running an older version", kind)
 }

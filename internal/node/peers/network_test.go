@@ -120,10 +120,10 @@ func TestNetwork_CallReachesItsHandlerOnlyOnANodeThatIsReady(t *testing.T) {
 		second := nodes[1].Network.Self()
 		nodes[2].ready.Store(false)
 		if got := caller.CallAll(t.Context(), CallUsage, nil); len(got) != 1 || string(got[second]) != "2" {
-			t.Errorf("the replies are %q", got)
+			t.Errorf(`CallAll = %q, want only the reply "2" from the second node`, got)
 		}
 		if _, err := caller.CallNode(t.Context(), second, CallWrites, nil); err == nil || !strings.Contains(err.Error(), "unknown call") {
-			t.Errorf("a call without a handler: %v", err)
+			t.Errorf("call without a handler returned %v, want an unknown call error", err)
 		}
 	})
 }
@@ -144,7 +144,7 @@ func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
 			{DiskFull, false, 0},
 		} {
 			from.Loop.DoAndWait(func() { from.SetFlag(c.flag, c.on) })
-			suite.Eventually(t, "the peer has the flags", func() bool { return to.states.Flags(from.Leaders.Self()) == c.want })
+			suite.Eventually(t, "the new flags", func() bool { return to.states.Flags(from.Leaders.Self()) == c.want })
 		}
 	})
 }
@@ -154,10 +154,10 @@ func TestLeaders_HighestTermCounts(t *testing.T) {
 	other := ring.NodeID{2}
 	l := NewLeaders(self, 1)
 	if !l.Set(0, 5, self) || l.Set(0, 4, other) || l.Clear(0, 4) || !l.IsSelf(0) {
-		t.Error("news of an earlier term has replaced the leader")
+		t.Error("an update from an earlier term replaced the leader, want it ignored")
 	}
 	if !l.Set(0, 6, other) || l.NoOther(0) || !l.Clear(0, 6) || !l.NoOther(0) || l.Set(1, 1, other) {
-		t.Error("news of a later term does not count, or that of an unknown group does")
+		t.Error("an update from a later term was ignored, or an update for an unknown group was accepted")
 	}
 }
 
@@ -174,20 +174,20 @@ func TestStates_DamageCountsOnceALeaderWithoutVotersHasSteppedDown(t *testing.T)
 		s.Connected(r.Node, 1)
 		s.SetDamaged(r.Node, map[uint32]uint64{1: 7}) // reports are repeated every second
 		if s.IsDamaged(1, r) {
-			t.Error("IsDamaged = true too early")
+			t.Error("IsCorrupt = true before the delay has passed, want false")
 		}
 		time.Sleep(time.Millisecond)
 		if !s.IsDamaged(1, r) || s.IsDamaged(2, r) || s.IsDamaged(1, raftgroup.Replica{ID: 8, Node: r.Node}) {
-			t.Error("want IsDamaged to be true for the reported replica only")
+			t.Error("after the delay, want IsCorrupt = true for the reported replica and false for others")
 		}
 		time.Sleep(SilentMs * time.Millisecond)
 		if s.IsDamaged(1, r) {
-			t.Error("IsDamaged = true for a silent node, want false")
+			t.Error("IsCorrupt = true for a silent node, want false")
 		}
 		s.Connected(r.Node, 1)
 		s.SetDamaged(r.Node, nil)
 		if s.IsDamaged(1, r) {
-			t.Error("IsDamaged = true after the node has withdrawn its report, want false")
+			t.Error("IsCorrupt = true after the node withdrew its report, want false")
 		}
 	})
 }

@@ -78,7 +78,8 @@ func NewStarts(c Local, logEnd func() uint64) *Starts {
 	s := &Starts{Local: c, logEnd: logEnd, wake: make(chan struct{}, 1), refused: map[ring.NodeID]uint64{}}
 	s.file.Seen = map[string]mark{}
 	if err := c.Dir.Load(datadir.StartsFile, &s.file); err != nil {
-		c.Logger.Warn("cannot read the record of starts: old copies of data directories may go unnoticed", "err", err)
+		c.Logger.Warn("cannot read the startup history; a rollback to an old copy of a data directory "+
+			"may go undetected", "err", err)
 		s.file.Era = time.Now().UnixMilli() // greater than the era that was lost
 		s.file.History = []mark{{Era: s.file.Era}}
 	} else {
@@ -127,7 +128,7 @@ func (s *Starts) record(from ring.NodeID, body []byte) (missing mark) {
 // only means that a newer frame on another connection overtook the greeting.
 func (s *Starts) checkGreeting(from ring.NodeID, boot uint64, frame []byte) error {
 	if missing := s.record(from, frame[1:]); missing != (mark{}) && missing.Boot != boot {
-		s.Logger.Error("refusing a peer that was set back to an old copy of its data directory", "peer", from)
+		s.Logger.Error("rejecting a peer that was rolled back to an old copy of its data directory", "peer", from)
 		s.mu.Lock()
 		s.refused[from] = boot
 		s.mu.Unlock()
@@ -186,8 +187,8 @@ const setBackButNeededText = "this node was set back to an old copy of its data 
 	"gone on without some writes: keep it running for now, and see docs/recovery.md#a-replica-has-halted"
 
 // SetBackText tells the operator of a rejected node what happened and what to do about it.
-const SetBackText = "this node was set back to an old copy of its data directory, so it has forgotten votes and " +
-	"writes: follow docs/recovery.md#a-node-was-set-back before you stop it or delete anything"
+const SetBackText = "this node was set back to an old copy of its data directory and has lost votes and " +
+	"writes: follow docs/recovery.md#a-node-was-rolled-back before you stop it or delete anything"
 
 // SetBack returns, in no particular order, the IDs of the members that this node rejects as rolled
 // back. The result includes this node's own ID if a peer has rejected it.

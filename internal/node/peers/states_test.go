@@ -21,11 +21,11 @@ func TestResolve_UsesTheAddressOfThePeersLatestRun(t *testing.T) {
 	s.Connected(peer, 1)
 	s.setAddr(peer, was)
 	if addr, _ := s.resolve(view, peer); addr != was && !s.Silent(peer) {
-		t.Errorf("a live run that the meta state does not know resolves to the wrong address %s", addr)
+		t.Errorf("resolve for a live process unknown to the meta state = %s, want %s", addr, was)
 	}
 	s.contactWith(peer).at.Store(s.NowMs() - SilentMs)
 	seen := map[string]bool{}
-	suite.Eventually(t, "a silent one is looked for at both addresses", func() bool {
+	suite.Eventually(t, "a silent peer is dialed at both addresses", func() bool {
 		addr, _ := s.resolve(view, peer)
 		seen[addr] = true
 		return seen[known] && seen[was]
@@ -41,6 +41,6 @@ func TestResolve_NodeAnswersAMemberWhoseJoinItHasMissed(t *testing.T) {
 		t.Errorf("resolve = %q, want 192.0.2.1:1", addr)
 	}
 	if _, ok := s.resolve(&meta.State{Tombstones: []ring.NodeID{peer}}, peer); ok {
-		t.Error("a removed node is answered")
+		t.Error("resolve returned an address for a removed node, want none")
 	}
 }

@@ -110,7 +110,7 @@ func (t *Trust) swap(in transport.Introduction, own wire.UsersUpdate) (other wir
 		err = json.Unmarshal(message, &other)
 	}
 	if err != nil {
-		return other, fmt.Errorf("compare the users: %w", err)
+		return other, fmt.Errorf("exchange user definitions: %w", err)
 	}
 	t.users.Receive(other)
 	return other, nil
@@ -147,7 +147,7 @@ func (t *Trust) Run(ctx context.Context) {
 				t.Network.Disconnect(peer)
 			case t.revisionOf(peer) < newest:
 				if t.users.Expired(t.revisionOf(peer)) && t.Network.Disconnect(peer) {
-					t.Logger.Warn("a node has not confirmed a change of the users, and is disconnected until it does",
+					t.Logger.Warn("disconnecting a peer until it confirms the latest change to the users",
 						"peer", t.Meta.NameOf(peer))
 				}
 				t.startCall(ctx, &calls, peer)

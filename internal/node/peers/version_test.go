@@ -36,13 +36,13 @@ func TestKinds_EachOneThatRelease030LacksHasAVersion(t *testing.T) {
 			found++
 			kind, _ := strconv.Atoi(spec.Values[0].(*ast.BasicLit).Value)
 			if slices.Contains(kinds.first, kind) == (kinds.newer[kind] > clusterversion.Oldest) {
-				t.Errorf("%s has version %d: list exactly the new kinds in newer%ss",
+				t.Errorf("%s has version %d; newer%ss must list exactly the kinds added after release 0.3.0",
 					spec.Names[0], kinds.newer[kind], kinds.prefix)
 			}
 			return true
 		})
 		if found < len(kinds.first) {
-			t.Errorf("kinds.go has %d kinds of %s, want at least %d", found, kinds.prefix, len(kinds.first))
+			t.Errorf("kinds.go declares %d %s kinds, want at least %d", found, kinds.prefix, len(kinds.first))
 		}
 	}
 }

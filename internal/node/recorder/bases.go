@@ -89,7 +89,7 @@ func (r *Recorder) describe(dir, name string) (b baseSnapshot, ok bool) {
 		b.BaseSnapshot, b.oldestCopy, err = r.Describe(info.Meta)
 	}
 	if (errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, snapshot.ErrForeign)) && dir == r.Dir {
-		r.Logger.Warn("a useless base snapshot is deleted", "err", errors.Join(err, r.FS.Remove(path)))
+		r.Logger.Warn("deleting an unusable base snapshot", "err", errors.Join(err, r.FS.Remove(path)))
 	}
 	b.Created = info.Created
 	b.name = name
@@ -118,7 +118,7 @@ func (r *Recorder) removeBase(old baseSnapshot) error {
 	if err == nil || errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	r.Logger.Warn("an old base snapshot was not deleted", "err", err)
+	r.Logger.Warn("cannot delete an old base snapshot", "err", err)
 	return err
 }
 

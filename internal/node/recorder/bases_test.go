@@ -43,12 +43,12 @@ func (g *rig) expectBases(want ...uint64) {
 	var got []uint64
 	for _, b := range g.Inventory().Bases {
 		if n, _, err := g.ReadBaseSnapshot(0, b.Index, make([]byte, 8), 0); n != 8 {
-			g.Errorf("base %d: %v", b.Index, err)
+			g.Errorf("ReadBaseSnapshot(index %d) did not return 8 bytes: %v", b.Index, err)
 		}
 		got = append(got, b.Index)
 	}
 	if !slices.Equal(got, want) {
-		g.Errorf("bases %v, want %v", got, want)
+		g.Errorf("base snapshot indexes = %v, want %v", got, want)
 	}
 }
 
@@ -85,12 +85,13 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g = newRig(t, g.fs, nil)
 	g.expectBases(50, 80)
 	if got := g.Inventory().Requests; len(got) != 1 || got[0].User != "ops" {
-		t.Errorf("requests after a restart: %v", got)
+		t.Errorf("Requests after a restart = %v, want one request from user ops", got)
 	}
 	g.trimTo(0)
 	g.expectBases(80)
 	if names, _ := g.fs.List(g.Dir); g.Stats().DiskBytes != 0 || !slices.Equal(names, []string{requestsFile}) {
-		t.Errorf("without space: %+v, %v", g.Stats(), names)
+		t.Errorf("after trimTo(0): stats %+v, files %v; want no disk usage and only the requests file",
+			g.Stats(), names)
 	}
 }
 
@@ -116,20 +117,21 @@ func TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom(t *testing.T) {
 	g.steps(30, time.Second)
 	since, lacking := changelog.Reach(1, g.Inventory().Spans, nil)
 	if reach := g.now - since; lacking != nil || reach < 5000 || g.fs.Used() > 900<<10 {
-		t.Errorf("undo reaches %d ms back and lacks %v, with %d bytes", reach, lacking, g.fs.Used())
+		t.Errorf("undo reaches back %d ms, missing partitions %v, disk usage %d bytes; want at least 5000 "+
+			"ms, none, at most 900 KiB", reach, lacking, g.fs.Used())
 	}
 
 	g.put(1, make([]byte, 300<<10)) // larger than the free space
 	g.track.Flush()
 	if gaps := g.Stats().Gaps; gaps > 0 {
-		t.Errorf("%d gaps after a large write", gaps)
+		t.Errorf("Gaps after a large write = %d, want 0", gaps)
 	}
 	g.steps(30, time.Second)
 
 	before := g.Stats().DiskBytes
 	g.FreeSpace(100 << 10)
 	if freed := before - g.Stats().DiskBytes; freed < 100<<10 || freed > 200<<10 {
-		t.Errorf("the log gets %d bytes", freed)
+		t.Errorf("FreeSpace(100 KiB) freed %d bytes, want 100 to 200 KiB", freed)
 	}
 }
 
@@ -151,11 +153,13 @@ func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
 	g.Hold(hold, true)
 	all := g.Inventory()
 	if all.Bases[0].Index != 1 || all.Spans[0].After > 1 || all.Oldest != hold.Time || g.fs.Used() > 900<<10 {
-		t.Errorf("with %d bytes, it has %+v", g.fs.Used(), all)
+		t.Errorf("during the hold: disk usage %d bytes, inventory %+v; want at most 900 KiB with base "+
+			"snapshot 1 still restorable", g.fs.Used(), all)
 	}
 	g.steps(2, time.Minute)
 	if all = g.Inventory(); all.Bases[0].Index < 90 || len(g.Holds()) > 0 {
-		t.Errorf("after an hour, it has %+v and %v", all, g.Holds())
+		t.Errorf("after an hour: inventory %+v, holds %v; want old base snapshots deleted and no holds",
+			all, g.Holds())
 	}
 }
 

@@ -70,7 +70,7 @@ func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 		got, err = io.ReadAll(page.Records[0].Unread)
 	}
 	if err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("the record differs from the ops of its entry (%v)", err)
+		t.Fatalf("the recorded ops differ from the entry's ops (read error: %v)", err)
 	}
 }
 
@@ -86,6 +86,6 @@ func TestEncode_DoesNotCopyATakenValue(t *testing.T) {
 	_, err := large.encode()
 	runtime.ReadMemStats(&after)
 	if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || allocated > limit {
-		t.Errorf("allocated %d bytes, want at most %d (%v)", allocated, limit, err)
+		t.Errorf("encode allocated %d bytes, want at most %d (error: %v)", allocated, limit, err)
 	}
 }

@@ -54,7 +54,8 @@ func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 		all = append(all[max(len(all)+1-maxHolds, 0):], h)
 	}
 	if err := r.setHolds(all); err != nil {
-		r.Logger.Warn("after a restart, this node will not keep the change log for the running undo", "err", err)
+		r.Logger.Warn("cannot save retention holds; if this node restarts, it will not retain the change "+
+			"log for the running undo", "err", err)
 	}
 }
 

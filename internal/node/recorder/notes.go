@@ -59,7 +59,7 @@ func (n *notes[T]) save(r *Recorder, name string) {
 		err = errors.Join(json.NewEncoder(f).Encode(n.list()), f.Close())
 	}
 	if err != nil {
-		r.Logger.Warn("a note about the change log was not saved", "file", name, "err", err)
+		r.Logger.Warn("cannot save change log metadata", "file", name, "err", err)
 	}
 }
 

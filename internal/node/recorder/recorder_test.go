@@ -81,11 +81,11 @@ func (g *rig) read(after uint64) (last uint64, err error) {
 		}
 		for _, r := range page.Records {
 			if after++; r.Index != after {
-				g.Fatalf("record %d is in the place of %d", r.Index, after)
+				g.Fatalf("got record %d, want record %d", r.Index, after)
 			}
 		}
 		if page.Last != after {
-			g.Fatalf("a page ends at %d, and its records at %d", page.Last, after)
+			g.Fatalf("page.Last = %d, want %d, the index of its last record", page.Last, after)
 		}
 	}
 }
@@ -95,16 +95,17 @@ func (g *rig) read(after uint64) (last uint64, err error) {
 func (g *rig) expect(want ...Range) {
 	g.Helper()
 	if got := g.track.Ranges(); !slices.Equal(got, want) {
-		g.Fatalf("the change log has %v, want %v", got, want)
+		g.Fatalf("Ranges() = %v, want %v", got, want)
 	}
 	for i, r := range want {
 		last, err := g.read(r.After)
 		_, gap := errors.AsType[*changelog.GapError](err)
 		if last != r.Last || gap != (i < len(want)-1) {
-			g.Fatalf("a read of %v ends at %d: %v", r, last, err)
+			g.Fatalf("reading range %v stopped at %d with error %v; want the whole range, then a GapError "+
+				"unless it is the last range", r, last, err)
 		}
 		if _, err := g.read(r.After - 1); r.After > 0 && err == nil {
-			g.Fatalf("a read before %v has no error", r)
+			g.Fatalf("reading from just before range %v succeeded, want an error", r)
 		}
 	}
 }
@@ -121,7 +122,7 @@ func TestRead_StartsAtAnyIndexOfAnyFile(t *testing.T) {
 	for _, g := range []*rig{g, newRig(t, g.fs, nil)} {
 		for after := uint64(233); after < 234; after -= 13 {
 			if last, err := g.read(after); last != 234 || err != nil {
-				t.Fatalf("from %d to %d: %v", after, last, err)
+				t.Fatalf("read(%d) = %d, %v; want 234, nil", after, last, err)
 			}
 		}
 	}
@@ -201,7 +202,7 @@ func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
 		t.Fatal(err)
 	}
 	if last, err := g.read(0); last != 3 || !strings.Contains(fmt.Sprint(err), "gap after index 3") || g.Stats().Gaps != 1 {
-		t.Errorf("up to %d: %v", last, err)
+		t.Errorf("read(0) = %d, %v; want 3 and one gap after index 3", last, err)
 	}
 }
 
@@ -224,7 +225,8 @@ func TestCheckFiles_DetectsLostFilesAndTheHistoryContinues(t *testing.T) {
 			}
 			g.checkFiles()
 			if spans := g.findSpans(); len(spans) != 1 || spans[0].Since != changelog.NoBaseSnapshot || g.Stats().Gaps != 1 {
-				t.Errorf("the change log claims %+v, with %d gaps", spans, g.Stats().Gaps)
+				t.Errorf("spans = %+v, gaps = %d; want one span without a base snapshot, and 1 gap",
+					spans, g.Stats().Gaps)
 			}
 			g.put(2, key)
 			g.expect(Range{3, 5})
@@ -250,7 +252,7 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	g.now += 24 * time.Hour.Milliseconds()
 	g.trim()
 	if g.expect(); g.Stats().DiskBytes != 0 {
-		t.Errorf("%d bytes are left: %+v", g.fs.Used(), g.Stats())
+		t.Errorf("after all files expired: disk usage %d bytes, stats %+v; want DiskBytes 0", g.fs.Used(), g.Stats())
 	}
 }
 
@@ -293,7 +295,7 @@ func TestApply_AllocatesNothingAndWakesAReader(t *testing.T) {
 	<-changed
 	allocations := testing.AllocsPerRun(1, func() { g.put(900, key) })
 	if allocations != 0 && !invariants.Enabled { // assertions allocate
-		t.Errorf("900 writes made %v allocations, want 0", allocations)
+		t.Errorf("900 writes allocated %v times, want 0", allocations)
 	}
 }
 
@@ -307,7 +309,7 @@ func TestFlush_KeepsTheBuffersUntilThePartitionIsIdle(t *testing.T) {
 	for _, want := range []int{1, 0} {
 		g.track.freeIdleBuffers()
 		if len(g.track.spare) != want {
-			t.Errorf("%d spare buffers, want %d", len(g.track.spare), want)
+			t.Errorf("after freeIdleBuffers: %d spare buffers, want %d", len(g.track.spare), want)
 		}
 	}
 }

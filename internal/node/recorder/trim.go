@@ -219,6 +219,6 @@ func (t *Track) removeOld(f *file) {
 		return
 	}
 	if err := t.remove(f); err != nil {
-		t.r.Logger.Warn("an old file of the change log was not deleted", "err", err)
+		t.r.Logger.Warn("cannot delete an old change log file", "err", err)
 	}
 }

@@ -30,11 +30,11 @@ func (s *Supervisor) checkProgress() {
 		return
 	}
 	if paused {
-		s.Logger.Error("the data does not fit into this node's memory, so its replicas have stopped taking entries",
+		s.Logger.Error("the data does not fit in this node's memory, so its replicas have stopped accepting entries",
 			"usedBytes", limiter.Usage.Data(), "limitBytes", limiter.Usage.Limit(),
-			"do", "raise memory-limit on this node, or delete data; it then resumes by itself")
+			"do", "raise memory-limit on this node or delete data; the node then resumes automatically")
 	} else {
-		s.Logger.Info("the replicas of this node no longer wait for memory")
+		s.Logger.Info("this node's replicas have enough memory again and have resumed")
 	}
 }
 
@@ -48,9 +48,10 @@ func (s *Supervisor) Full(full bool, freeBytes int64) {
 // Stalled is called when this node's disk stops responding and when it recovers.
 func (s *Supervisor) Stalled(stalled bool) {
 	if stalled {
-		s.Logger.Error("the disk does not respond, so other nodes will lead", "after", raftgroup.StallTimeout)
+		s.Logger.Error("the disk is not responding, so this node is giving up leadership",
+			"after", raftgroup.StallTimeout)
 	} else {
-		s.Logger.Info("the disk responds again")
+		s.Logger.Info("the disk is responding again")
 	}
 	s.Gossip.SetFlag(peers.DiskStalled, stalled)
 	s.Mover.schedule.soon.Store(true)
@@ -64,9 +65,10 @@ func (s *Supervisor) checkImpeded() {
 		return
 	}
 	if impeded {
-		s.Logger.Warn("this node could not commit writes for several seconds, so other nodes will lead for a while",
-			"do", "if this repeats, look for paused processes, slow disks, or a network that drops large packets")
+		s.Logger.Warn("this node could not commit writes for several seconds, so it is temporarily "+
+			"giving up leadership",
+			"do", "if this recurs, check for paused processes, slow disks, or a network that drops large packets")
 	} else {
-		s.Logger.Info("this node may lead again")
+		s.Logger.Info("this node is eligible for leadership again")
 	}
 }

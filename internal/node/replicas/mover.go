@@ -91,16 +91,16 @@ func (m *Mover) advanceMove(
 ) *meta.GroupReport {
 	a := m.Steps.Drive(st, pl, others, now)
 	if a.Lost != 0 {
-		m.Logger.Warn("a replica that is to be filled does not answer, though its node does: it gets a new id",
+		m.Logger.Warn("a new replica is not responding although its node is; assigning it a new ID",
 			"group", st.Group, "replica", a.Lost)
 	}
 	if a.Damaged != 0 {
-		m.Logger.Warn("a replica is damaged on its node: it is removed from its group, and a new one is made",
+		m.Logger.Warn("a replica is corrupt; removing it from its group and creating a replacement",
 			"group", st.Group, "replica", a.Damaged)
 	}
 	if a.Change != nil {
 		if err := m.Loop.Host().Reconfigure(st.Group, *a.Change); err != nil {
-			m.Logger.Debug("configuration not changed", "group", st.Group, "err", err)
+			m.Logger.Debug("cannot change the group's configuration", "group", st.Group, "err", err)
 		}
 	}
 	if a.Transfer != 0 {

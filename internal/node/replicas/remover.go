@@ -87,7 +87,7 @@ func (r *Remover) Quarantine(
 	p := r.Partitions.OfGroup(group)
 	p.Open()
 	r.Lost.setDamaged(group, lost)
-	r.Logger.Error("a replica on this node is damaged and cannot be repaired: other nodes will replace it",
+	r.Logger.Error("a replica on this node is corrupt and cannot be repaired; other nodes will replace it",
 		"partition", p.Number, "replica", hard.Replica, "files", files, "err", why)
 	return ""
 }
@@ -108,8 +108,8 @@ func (r *Remover) checkReplaceable(group uint32) string {
 		}
 	}
 	if 2*others <= len(voters) {
-		return fmt.Sprintf("the other nodes cannot replace this replica: without it, "+
-			"only %d of the group's %d voters are left, which is no majority", others, len(voters))
+		return fmt.Sprintf("the other nodes cannot replace this replica: without it, the group has only %d "+
+			"of %d voters and therefore no majority", others, len(voters))
 	}
 	return ""
 }
@@ -162,8 +162,8 @@ func (r *Remover) discard(ctx context.Context, p *partition.Partition, damaged *
 	}
 	r.Lost.setDamaged(group, nil)
 	r.Lost.Replaced.Add(1)
-	r.Logger.Warn("removed a damaged replica; its damaged files are in "+
-		r.Dir.DamagedDir()+"; other nodes send the data for a new replica",
+	r.Logger.Warn("removed a corrupt replica and moved its corrupt files to "+
+		r.Dir.DamagedDir()+"; other nodes will send the data for its replacement",
 		"partition", p.Number, "replica", damaged.hard.Replica)
 	r.Loop.Wake()
 }
@@ -213,13 +213,14 @@ func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (remo
 	if errors.Is(err, wal.ErrNoSpace) {
 		return false // the next pass retries
 	}
-	r.Logger.Info("a replica is no longer needed here and is dropped", "partition", p.Number, "replica", st.Replica)
+	r.Logger.Info("removing a replica that is no longer needed on this node",
+		"partition", p.Number, "replica", st.Replica)
 	r.Lost.Dropped.Add(1)
 	p.Raft().Drop() // reads in progress must not return data that is about to be deleted
 	r.Loop.Host().Remove(st.Group)
 	r.Lost.SetGone(st.Group, st.Replica)
 	if err != nil {
-		r.Logger.Error("cannot record that a replica is gone", "err", err)
+		r.Logger.Error("cannot record the removal of a replica", "err", err)
 		return true
 	}
 	r.Go(func(ctx context.Context) {
@@ -243,7 +244,7 @@ func (r *Remover) retry(ctx context.Context, p *partition.Partition, step func()
 		if err == nil || ctx.Err() != nil || errors.Is(err, nodeapi.ErrClosed) {
 			return err == nil
 		}
-		r.Logger.Error("cannot remove a replica; will try again", "partition", p.Number, "err", err)
+		r.Logger.Error("cannot remove a replica; will retry", "partition", p.Number, "err", err)
 		if !timeutil.Sleep(ctx, time.Second) {
 			return false
 		}

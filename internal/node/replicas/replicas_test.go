@@ -67,16 +67,16 @@ func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T)
 		change func(*Supervisor, *meta.State)
 		visits int
 	}{
-		{"at rest", func(*Supervisor, *meta.State) {}, 0},
+		{"idle", func(*Supervisor, *meta.State) {}, 0},
 		{"a split", func(_ *Supervisor, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
-		{"a copy for a split", func(s *Supervisor, _ *meta.State) { s.Splits = &fakeSplits{copying: true} }, 901},
+		{"copying for a split", func(s *Supervisor, _ *meta.State) { s.Splits = &fakeSplits{copying: true} }, 901},
 		{"damage", func(s *Supervisor, _ *meta.State) { s.Lost.setDamaged(7, new(damagedReplica)) }, 901},
 	} {
 		view := &meta.State{Placements: make([]meta.Placement, 900)}
 		s := newSupervisor(t, view.Placements)
 		c.change(s, view)
 		if got := len(s.groupsToMaintain(view)); got != c.visits {
-			t.Errorf("%s: %d groups, want %d", c.name, got, c.visits)
+			t.Errorf("%s: groupsToMaintain returned %d groups, want %d", c.name, got, c.visits)
 		}
 	}
 }
@@ -90,19 +90,20 @@ func TestUnknownGroup_CreatesOnlyAReplicaThatIsWantedAndWasNeverHere(t *testing.
 		created bool
 	}{
 		{"a wanted replica", raftpb.MsgHeartbeat, 5, func(*Lost) {}, true},
-		{"a request for a vote", raftpb.MsgVote, 5, func(*Lost) {}, false},
-		{"the replica of another node", raftpb.MsgHeartbeat, 4, func(*Lost) {}, false},
+		{"a vote request", raftpb.MsgVote, 5, func(*Lost) {}, false},
+		{"another node's replica", raftpb.MsgHeartbeat, 4, func(*Lost) {}, false},
 		{"a removed replica", raftpb.MsgHeartbeat, 5, func(l *Lost) { l.SetGone(1, 5) }, false},
-		{"a damaged replica", raftpb.MsgHeartbeat, 5, func(l *Lost) { l.setDamaged(1, new(damagedReplica)) }, false},
+		{"a corrupt replica", raftpb.MsgHeartbeat, 5, func(l *Lost) { l.setDamaged(1, new(damagedReplica)) }, false},
 	} {
 		s := newSupervisor(t, []meta.Placement{{Target: []meta.Replica{{ID: 4, Node: second}, {ID: 5, Node: self}}, NextID: 6}})
 		c.prepare(s.Lost)
 		s.UnknownGroup(&raftgroup.Message{Group: 1, Raft: &raftpb.Message{Type: c.kind.Enum(), To: &c.to}})
 		if _, here := s.Loop.Host().Has(1); here != c.created || (s.Partitions.OfGroup(1).Mode() == partition.ModeRaft) != c.created {
-			t.Errorf("%s: created is %v", c.name, here)
+			t.Errorf("%s: replica created = %v, want %v with a matching partition mode", c.name, here, c.created)
 		}
 		if votes := s.Splits.(*fakeSplits).votes; (votes == 1) != (c.kind == raftpb.MsgVote) {
-			t.Errorf("%s: %d votes are kept for a split", c.name, votes)
+			t.Errorf("%s: KeepVote was called %d times, want once for a vote request and never otherwise",
+				c.name, votes)
 		}
 	}
 }
@@ -113,7 +114,7 @@ func TestQuarantine_NeedsAMajorityOfOtherVotersThatTheMetaStateKnows(t *testing.
 	r := Remover{Config: s.Config}
 	for group, want := range map[uint32]string{1: "", 2: "no majority", 3: "does not know"} {
 		if got := r.checkReplaceable(group); !strings.Contains(got, want) || (want == "" && got != "") {
-			t.Errorf("group %d: the refusal is %q, want %q", group, got, want)
+			t.Errorf("checkReplaceable(%d) = %q, want %q", group, got, want)
 		}
 	}
 }
@@ -127,7 +128,7 @@ func TestLost_RecordsKeepWhatNoRunningReplicaWrites(t *testing.T) {
 	l.setDamaged(3, &damagedReplica{hard: hard})
 	want := []wal.Record{raftgroup.StateRecord(3, hard), raftgroup.GoneRecord(2, 4)}
 	if got := l.Records(func(group uint32) bool { return group == 1 }); !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("Records() = %v, want %v", got, want)
 	}
 }
 
@@ -143,7 +144,7 @@ func TestReceiveDamaged_PassesWellFormedFramesOn(t *testing.T) {
 		s.ReceiveDamaged(third, frame[1:])
 		time.Sleep(peers.DamageReportDelay) // advances the simulated clock
 		if !s.Peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: second}) || s.Peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: third}) {
-			t.Error("the whole frame does not count, or the short one does")
+			t.Error("the well-formed frame was ignored or the truncated frame was accepted")
 		}
 	})
 }
@@ -152,10 +153,10 @@ func TestSchedule_ChangeBringsTheNextPassForwardButNotWithoutAPause(t *testing.T
 	var s schedule
 	now := time.Now()
 	if !s.begin(now, 1) || s.begin(now.Add(reconfig.Every-1), 1) {
-		t.Error("without a change, passes are not reconfig.Every apart")
+		t.Error("without a change, want an immediate first pass and no second pass before reconfig.Every")
 	}
 	s.soon.Store(true)
 	if now = now.Add(minPassInterval); s.begin(now, 100) || !s.begin(now, 1) {
-		t.Error("after a change, the pause does not depend on the number of partitions")
+		t.Error("minPassInterval after a change, want a pass with 1 partition but not yet with 100")
 	}
 }

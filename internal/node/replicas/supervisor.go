@@ -182,11 +182,12 @@ func (s *Supervisor) keepHalted(st *raftgroup.Status) {
 	if s.Dir.IsHalted(st.Group) {
 		return
 	}
-	s.Logger.Error("a replica has halted, because its committed entries contradict its leader's: "+
-		"it may have the only copy of acknowledged writes, so do not delete this data directory",
+	s.Logger.Error("a replica has halted because its committed entries contradict its leader's; it may "+
+		"hold the only copy of acknowledged writes, so do not delete this data directory",
 		"group", st.Group, "commit", st.Commit, "see", "docs/recovery.md#a-replica-has-halted")
 	if err := s.Dir.MarkHalted(st.Group); err != nil {
-		s.Logger.Error("cannot record that a replica has halted: copy the data directory before a restart", "err", err)
+		s.Logger.Error("cannot record that a replica has halted; back up the data directory "+
+			"before restarting", "err", err)
 	}
 }
 

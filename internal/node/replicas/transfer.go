@@ -35,7 +35,8 @@ type transferRequest struct {
 // problem that only an operator can fix.
 func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (changed bool, err error) {
 	if number >= len(m.Partitions.Present()) {
-		return false, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(m.Partitions.Present())-1)
+		return false, wire.Errorf(wire.InvalidArgument, "the partition number must be between 0 and %d",
+			len(m.Partitions.Present())-1)
 	}
 	leads := func() bool {
 		leader, _ := m.Leaders.Get(partition.GroupID(number))
@@ -52,7 +53,8 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	pinning, cancel := context.WithTimeout(ctx, pinTimeout)
 	defer cancel()
 	if _, err := m.Network.CallNode(pinning, node, peers.CallPinLeader, body); err != nil {
-		return false, wire.Errorf(wire.InvalidArgument, "the node %v does not answer, so it cannot lead: %v", node, err)
+		return false, wire.Errorf(wire.InvalidArgument, "the node %v is not responding, so it "+
+			"cannot lead: %v", node, err)
 	}
 	leader := m.Leaders.Self()
 	err = m.Partitions.Reader.Leader(m.Partitions.Partitions()[number])
@@ -71,7 +73,7 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	for deadline := time.Now().Add(peers.CallTimeout); !leads(); {
 		if time.Now().After(deadline) {
 			return false, wire.NewError(wire.Unavailable,
-				"the leadership was not transferred in time: does the node have a replica that is up to date?")
+				"leadership was not transferred in time: check that the node has an up-to-date replica")
 		}
 		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
 			return false, ctx.Err()
@@ -91,7 +93,7 @@ const noVoter = "has no voting replica"
 // decodeTransfer decodes and validates a transferRequest.
 func (m *Mover) decodeTransfer(body []byte) (r transferRequest, err error) {
 	if err := json.Unmarshal(body, &r); err != nil || r.Partition < 0 || r.Partition >= len(m.Partitions.Present()) {
-		return r, fmt.Errorf("not a valid transfer request: %.100s", body)
+		return r, fmt.Errorf("invalid transfer request: %.100s", body)
 	}
 	return r, nil
 }
@@ -168,7 +170,7 @@ func (m *Mover) HandOver(ctx context.Context) {
 			return
 		}
 		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
-			m.Logger.Warn("leadership was not handed over in time; other nodes will elect", "groups", left)
+			m.Logger.Warn("leadership transfer timed out; the other nodes will hold elections", "groups", left)
 			return
 		}
 	}

@@ -21,8 +21,8 @@ func layoutOf(founding int, dirs []*Directory) (Layout, error) {
 	var err error
 	note := func(d *Directory, into int, from meta.SplitFrom) {
 		if l[into] != nil && *l[into] != from {
-			err = fmt.Errorf("%s contradicts an earlier directory about the slots of partition %d: "+
-				"leave one of them out", d.Path, into)
+			err = fmt.Errorf("%s contradicts an earlier directory about the slots of partition %d: omit "+
+				"one of the two directories", d.Path, into)
 		}
 		l[into] = &from
 	}
@@ -58,7 +58,8 @@ func (l Layout) complete(founding int, newest *meta.State) (slots *ring.Table, e
 			l[i] = newest.Placements[i].From
 		}
 		if l[i] == nil {
-			return nil, fmt.Errorf("no directory knows the slots of partition %d: add that of another node", i)
+			return nil, fmt.Errorf("no directory records the slots of partition %d: add another "+
+				"node's data directory", i)
 		}
 		slots, err = slots.Split(l[i].At, i)
 	}

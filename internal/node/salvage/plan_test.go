@@ -58,13 +58,13 @@ func TestChoose_TakesTheNewestValidLog(t *testing.T) {
 			dirs := onNodes(order...)
 			plan, err := Choose(1, dirs, nil)
 			if errors.Is(err, ErrContradiction) != c.contradict {
-				t.Fatalf("%s: error %v, want a contradiction: %v", name, err, c.contradict)
+				t.Fatalf("%s: Choose returned error %v, want contradiction = %v", name, err, c.contradict)
 			}
 			if c.contradict {
 				plan, err = Choose(1, dirs, []string{c.winner.Dir.Path})
 			}
 			if err != nil || plan.Partitions[0].Copy != c.winner || plan.Partitions[0].Behind {
-				t.Errorf("%s: Choose = %+v, %v; want the winner, and no majority without both", name, plan, err)
+				t.Errorf("%s: Choose = %+v, %v; want the winner with Behind unset", name, plan, err)
 			}
 		}
 	}
@@ -90,7 +90,7 @@ func TestChoose_EndsPendingBatchesAndNamesTornOnes(t *testing.T) {
 			t.Fatal(err)
 		}
 		if plan.Commits[batch] != c.commits || !slices.Equal(plan.Torn(), c.torn) {
-			t.Errorf("%s: commits %v and tears %v, want %v and %v", name, plan.Commits[batch], plan.Torn(), c.commits, c.torn)
+			t.Errorf("%s: commit %v, torn %v; want %v, %v", name, plan.Commits[batch], plan.Torn(), c.commits, c.torn)
 		}
 	}
 }

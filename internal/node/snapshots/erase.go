@@ -35,7 +35,7 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	upTo := partitions.Now() - s.History.Milliseconds()
 	// Stored replies and watched changes can contain old values. Discard them first, or they would
 	// end up in the new snapshots.
-	err = retryErase(ctx, "a leader has not dropped old replies", func() (bool, error) {
+	err = retryErase(ctx, "a leader has not discarded its old replies", func() (bool, error) {
 		return s.dropCopies(ctx, upTo)
 	})
 	if err != nil {
@@ -54,7 +54,7 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 		return 0, err
 	}
 	t := s.truncator(forNobody)
-	err = retryErase(ctx, "a replica is damaged or behind, and needs the old log", func() (bool, error) {
+	err = retryErase(ctx, "a corrupt or lagging replica still needs the old log", func() (bool, error) {
 		size, err := t.writeAll(ctx, func(float64) {})
 		bytes += size
 		if err == nil {
@@ -92,7 +92,8 @@ func retryErase(ctx context.Context, reason string, step func() (done bool, err 
 			return ctx.Err()
 		}
 	}
-	return fmt.Errorf("deleted values are not erased, because %s: repeat BGREWRITEAOF when the cluster is healthy", reason)
+	return fmt.Errorf("deleted values were not erased because %s: run BGREWRITEAOF again when the "+
+		"cluster is healthy", reason)
 }
 
 // dropCopies reports whether this node's replicas are free of stored replies and watched changes

@@ -50,7 +50,7 @@ func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) 
 	p := s.Partitions.OfGroup(group)
 	m, view := s.capture(p, partition.NoSnapshot)
 	if view == nil {
-		return nil, snapshot.Info{}, fmt.Errorf("partition %d is being replaced or split here", p.Number)
+		return nil, snapshot.Info{}, fmt.Errorf("partition %d is being replaced or split on this node", p.Number)
 	}
 	defer view.Close()
 	view.AllowCancel()
@@ -91,7 +91,7 @@ func (s *Store) VerifyNewest(ctx context.Context, p *partition.Partition, atLeas
 	}
 	index := s.Newest(group)
 	if index < atLeast {
-		return snapshot.Info{}, errors.New("its replica is being split or replaced")
+		return snapshot.Info{}, errors.New("the replica is being split or replaced")
 	}
 	return snapshot.Verify(s.FS, s.pathOf(group, index))
 }

@@ -17,7 +17,8 @@ func TestStore_BackupIsNotOlderThanItsBeginning(t *testing.T) {
 		check(t, err)
 		check(t, file.Close())
 		if info.Index != index {
-			t.Errorf("the backup at index %d is a snapshot at index %d", index, info.Index)
+			t.Errorf("OpenForBackup at index %d returned a snapshot at index %d, want the same index",
+				index, info.Index)
 		}
 	}
 	// The four checks cover a partition with no snapshot, a current snapshot, an outdated snapshot,

@@ -109,7 +109,7 @@ func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int6
 		// Proposing this node's current member entry again is a no-op.
 		op := &meta.UpdateMember{Node: g.cluster.Network.Describe()}
 		if _, err := g.store.Meta.TryPropose(ctx, op); err != nil {
-			logger.Debug("the log cannot be truncated further now", "err", err)
+			logger.Debug("cannot truncate the log any further for now", "err", err)
 			return 0, fmt.Errorf("%w: %w", errCannotAppend, err)
 		}
 		return g.writeSnapshot(ctx, group)
@@ -121,7 +121,7 @@ func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int6
 	entry := command.AppendClock(command.Begin(nil))
 	err = g.store.Partitions.Writer.SubmitAndWait(ctx, partition.Part{Partition: p, Entry: entry, Internal: true})
 	if errors.Is(err, wal.ErrNoSpace) {
-		logger.Warn("the log cannot be truncated further, because the disk is full", "partition", p.Number)
+		logger.Warn("cannot truncate the log any further because the disk is full", "partition", p.Number)
 	}
 	if err != nil {
 		return 0, err

@@ -63,7 +63,8 @@ func (s *Sender) Offer(st *raftgroup.Status, now time.Time) {
 		s.Go(func() {
 			defer state.inFlight.Add(-1)
 			if err := s.send(what); err != nil { // expected, since most nodes already have the replica
-				s.store.Logger.Debug("an offered snapshot was not taken", "group", what.Group, "to", r.Node, "err", err)
+				s.store.Logger.Debug("an offered snapshot was not accepted",
+					"group", what.Group, "to", r.Node, "err", err)
 			}
 		})
 	}
@@ -114,14 +115,14 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	// The failure is fatal, because the parent partition may already rely on the reservation, and
 	// only a restart can undo it.
 	if !errors.Is(err, errLoaded) {
-		r.Fatal("begin a new partition", fmt.Errorf("offered snapshot of partition %d: %w", p.Number, err))
+		r.Fatal("start a new partition", fmt.Errorf("offered snapshot of partition %d: %w", p.Number, err))
 		return err
 	}
 	r.store.SetNewest(group, 0) // load recorded the offered file, which is not kept
 	if !r.Splitter.Adopt(p, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}) {
 		return nodeapi.ErrClosed
 	}
-	r.store.Logger.Info("a replica starts from a snapshot of another node, because this node has missed the split",
+	r.store.Logger.Info("starting a replica from another node's snapshot because this node missed the split",
 		"partition", p.Number, "index", first.Index)
 	return nil
 }
@@ -134,7 +135,7 @@ func (r *Receiver) hasRoomForOffer(p *partition.Partition, bytes int64) bool {
 	if budget.Used()+bytes <= budget.Size() {
 		return true
 	}
-	r.store.Logger.Warn("a new partition does not fit into this node's container; give it more memory",
+	r.store.Logger.Warn("a new partition does not fit in this node's container; give the container more memory",
 		"partition", p.Number, "bytes", bytes)
 	return false
 }

@@ -97,7 +97,7 @@ func (r *Receiver) Loading() (list []wire.LoadStatus) {
 func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error {
 	var h transferHeader
 	if read, _ := binary.Decode(header, binary.LittleEndian, &h); read == 0 || read != len(header) {
-		return fmt.Errorf("a snapshot with a header of %d bytes", len(header))
+		return fmt.Errorf("invalid snapshot header of %d bytes", len(header))
 	}
 	if h.Term == offerTerm {
 		return r.ReceiveOffer(ctx, h.Group, h.To, size, body)
@@ -182,11 +182,12 @@ func (r *Receiver) save(
 	s := r.store
 	s.recorder.Expect(size)
 	if free, err := s.freeBytes(); err == nil && free < uint64(max(size, 0)) {
-		return snapshot.Info{}, fmt.Errorf("the disk of this node has %d bytes left, the snapshot takes %d", free, size)
+		return snapshot.Info{}, fmt.Errorf("this node has %d bytes of free disk space, but the "+
+			"snapshot needs %d", free, size)
 	}
 	check := func(m snapshot.Meta) error {
 		if m.Group != group || m.Cluster != s.Dir.Cluster || int(m.Partitions) != s.Dir.Partitions {
-			return errors.New("it is another group's or another cluster's")
+			return errors.New("the snapshot belongs to another group or cluster")
 		}
 		return nil
 	}
@@ -196,7 +197,7 @@ func (r *Receiver) save(
 
 // errUpToDate means that the replica already has everything in the snapshot, because the leader
 // acted on outdated information.
-var errUpToDate = errors.New("the replica has all of it already")
+var errUpToDate = errors.New("the replica is already up to date")
 
 // checkWanted returns an error if the local replica does not need a snapshot at index, or cannot
 // use it yet. A snapshot cannot be used while log records are waiting for disk space, because those
@@ -214,9 +215,9 @@ func (r *Receiver) checkWanted(h transferHeader, index uint64) error {
 		case st.Commit >= index:
 			err = errUpToDate
 		case r.Loop.HasBacklog():
-			err = fmt.Errorf("node %s has to write down other things first: %w", self, wal.ErrNoSpace)
+			err = fmt.Errorf("node %s must first work down its backlog of log records: %w", self, wal.ErrNoSpace)
 		case h.Group > 0 && !r.store.Partitions.OfGroup(h.Group).AcceptSnapshot(index):
-			err = fmt.Errorf("node %s has to write the first snapshot of a new partition first", self)
+			err = fmt.Errorf("node %s has not written the first snapshot of a new partition yet", self)
 		default:
 			err = nil
 		}
@@ -225,7 +226,8 @@ func (r *Receiver) checkWanted(h transferHeader, index uint64) error {
 }
 
 func (r *Receiver) unwantedError(group uint32, to uint64) error {
-	return fmt.Errorf("replica %d of group %d on node %s has no use for it: it has a newer state, or is gone",
+	return fmt.Errorf("replica %d of group %d on node %s does not need the snapshot: it has newer "+
+		"state or was removed",
 		to, group, r.store.Dir.Node)
 }
 
@@ -245,7 +247,8 @@ func (r *Receiver) Install(in raftgroup.Install) {
 	delete(r.accepted, in.Group)
 	if info.Index != in.Index {
 		r.Fatal("install a snapshot",
-			fmt.Errorf("group %d: wanted index %d, received %d", in.Group, in.Index, info.Index))
+			fmt.Errorf("group %d: expected a snapshot at index %d, but received index %d",
+				in.Group, in.Index, info.Index))
 		return
 	}
 	if in.Group > 0 {
@@ -294,9 +297,10 @@ func (r *Receiver) load(info snapshot.Info, done *atomic.Int64) error {
 	if o := p.Table.Observer(); o != nil {
 		o.Cleared()
 	}
-	s.Logger.Debug("a snapshot was installed", "partition", p.Number, "index", m.Index, "entries", p.Table.Len())
+	s.Logger.Debug("installed a snapshot", "partition", p.Number, "index", m.Index, "entries", p.Table.Len())
 	if err := s.prune(m.Group, s.Keep); err != nil {
-		s.Logger.Warn("cannot remove older snapshots; the next snapshot tries again", "partition", p.Number, "err", err)
+		s.Logger.Warn("cannot remove older snapshots; will retry after the next snapshot",
+			"partition", p.Number, "err", err)
 	}
 	return nil
 }

@@ -89,8 +89,8 @@ func (s *Scheduler) retain(mode retention, marks map[uint32]uint64) (finish func
 			}
 		}
 		if lost > 0 && log.FirstSegment() > first {
-			s.store.Logger.Warn("the log that is kept for absent or lagging replicas has reached its limit, "+
-				"so they will need snapshots", "partitions", lost, "limitBytes", max(limit, 0))
+			s.store.Logger.Warn("the log retained for absent or lagging replicas has reached its size "+
+				"limit, so they will need snapshots", "partitions", lost, "limitBytes", max(limit, 0))
 		}
 	}
 }

@@ -26,13 +26,13 @@ func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 		again   bool // expected result of the last roundEnded call
 		steps   []step
 	}{
-		{"after none", nil, false, false, []step{{0, free, true}}},
-		{"after a good one", []error{nil}, false, false, []step{{ended, free, true}}},
+		{"before the first round", nil, false, false, []step{{0, free, true}}},
+		{"after a successful round", []error{nil}, false, false, []step{{ended, free, true}}},
 		{"after a failure", []error{syscall.EIO}, true, false, []step{{retry - 1, math.MaxUint64, false}, {retry, free, true}}},
-		{"after a failure for lack of space", []error{full}, true, false, []step{
+		{"after running out of disk space", []error{full}, true, false, []step{
 			{ended + 1, free + retryFreeBytes - 1, false}, {ended + 1, free + retryFreeBytes, true}, {retry, free, true}}},
-		{"after one that has not helped", []error{nil}, true, true, []step{{ended, free, true}}},
-		{"after as many as are kept", []error{nil, nil}, true, false, []step{{noSpace - 1, free, false}, {noSpace, free, true}}},
+		{"log still full after one round", []error{nil}, true, true, []step{{ended, free, true}}},
+		{"log still full twice", []error{nil, nil}, true, false, []step{{noSpace - 1, free, false}, {noSpace, free, true}}},
 	} {
 		freeNow := uint64(free)
 		again := false
@@ -41,12 +41,12 @@ func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 			again = p.roundEnded(ended, err, c.logFull)
 		}
 		if again != c.again {
-			t.Errorf("%s: again = %v, want %v", c.name, again, c.again)
+			t.Errorf("%s: roundEnded() = %v, want %v", c.name, again, c.again)
 		}
 		for _, s := range c.steps {
 			freeNow = s.free
 			if got := p.over(s.nowMs); got != s.over {
-				t.Errorf("%s: over at %d with %d free bytes: %v", c.name, s.nowMs, s.free, got)
+				t.Errorf("%s: over(%d) with %d free bytes = %v, want %v", c.name, s.nowMs, s.free, got, s.over)
 			}
 		}
 	}

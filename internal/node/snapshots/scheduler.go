@@ -13,7 +13,7 @@ import (
 )
 
 // ErrCanceled is the result of a round that was aborted by Scheduler.Cancel.
-var ErrCancelled = errors.New("the snapshot was cancelled")
+var ErrCancelled = errors.New("the snapshot was canceled")
 
 // SchedulerOptions configure a Scheduler.
 type SchedulerOptions struct {
@@ -233,7 +233,7 @@ func (s *Scheduler) round(ctx context.Context) (err error) {
 	case roundCtx.Err() != nil:
 		err = ErrCancelled
 	default:
-		s.store.Logger.Error("snapshot failed; no data is lost, because the log is kept", "err", err)
+		s.store.Logger.Error("snapshot failed; no data is lost because the log is retained", "err", err)
 	}
 	s.finish(began, bytes, err)
 	for _, done := range waiters {

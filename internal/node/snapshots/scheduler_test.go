@@ -32,16 +32,17 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 	}
 	check(t, s.Write(t.Context()))
 	if files.log.FirstSegment() != first {
-		t.Error("the log is truncated behind a single snapshot")
+		t.Error("the log was truncated with only one snapshot on disk, want no truncation until there are two")
 	}
 	check(t, s.Write(t.Context()))
 	if got := files.Dir.LowWatermarks()[1]; got != 100 || files.log.FirstSegment() == first {
-		t.Errorf("low watermark %d, first segment %d", got, files.log.FirstSegment())
+		t.Errorf("after two rounds: low watermark = %d, first segment = %d; want 100 and a segment after %d",
+			got, files.log.FirstSegment(), first)
 	}
 	// The partition was idle in the second round, so the scheduler appended an empty entry in order
 	// to write a second snapshot.
 	if got := indexesOnDisk(t, files); !slices.Equal(got, []uint64{101, 100}) || s.Unsaved() != 0 {
-		t.Errorf("snapshots %v, %d unsaved entries", got, s.Unsaved())
+		t.Errorf("snapshot indexes = %v, Unsaved() = %d; want [101 100] and 0", got, s.Unsaved())
 	}
 	if st := s.Status(); st.Written != 2 || st.Running {
 		t.Errorf("Status() = %+v, want 2 written snapshots and no running round", st)
@@ -69,13 +70,13 @@ func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 	check(t, s.Write(t.Context()))
 	put(t, files.Partitions, "key", "public")
 	if !onDisk() {
-		t.Fatal("the test does not find the value")
+		t.Fatal("the value was not found on disk before the erase, so the test cannot detect its removal")
 	}
 	wait, err := s.request(forNobody)
 	check(t, err)
 	check(t, wait(t.Context()))
 	if onDisk() {
-		t.Error("the value is still on the disk")
+		t.Error("the overwritten value is still on disk after the erase")
 	}
 }
 
@@ -84,13 +85,13 @@ func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 	wait, err := s.request(forNobody)
 	check(t, err)
 	if !s.Status().Erasing || !s.Cancel() || wait(t.Context()) != ErrCancelled || !s.Status().EraseFailed || s.Cancel() {
-		t.Errorf("after Cancel: %+v", s.Status())
+		t.Errorf("after Cancel: Status() = %+v, want the queued erase to have failed with ErrCancelled", s.Status())
 	}
 	wait, err = s.Start()
 	check(t, err)
 	s.Close()
 	if _, err := s.Start(); err != nodeapi.ErrClosed || wait(t.Context()) != nodeapi.ErrClosed {
-		t.Errorf("after Close: %v", err)
+		t.Errorf("after Close: Start() error = %v, want ErrClosed for both the new and the queued request", err)
 	}
 }
 

@@ -42,10 +42,10 @@ func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
 	sender := NewSender(from, SenderOptions{Transport: wire, Context: t.Context()})
 	check(t, sender.send(raftgroup.SendSnapshot{Group: 1, To: 2, From: 3, Term: 4, First: 2}))
 	if want := "01000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"; fmt.Sprintf("%x", wire.header) != want {
-		t.Errorf("header %x", wire.header)
+		t.Errorf("snapshot header = %x, want %s", wire.header, want)
 	}
 	if got := indexesOnDisk(t, from); len(got) > 0 {
-		t.Errorf("the temporary snapshot is still there: %v", got)
+		t.Errorf("sender's snapshots after the send = %v, want the temporary snapshot to be deleted", got)
 	}
 
 	receiver := NewReceiver(to, ReceiverOptions{
@@ -55,21 +55,22 @@ func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
 		return receiver.save(t.Context(), 1, int64(len(wire.file)), bytes.NewReader(wire.file), nil)
 	}
 	if _, err := save(); err == nil {
-		t.Fatal("a snapshot of another cluster is accepted")
+		t.Fatal("save accepted a snapshot from another cluster, want an error")
 	}
 	to.Dir.Cluster = from.Dir.Cluster
 	info, err := save()
 	check(t, err)
 	check(t, receiver.load(info, new(atomic.Int64)))
 	if p := to.Partitions.OfGroup(1); p.Table.Len() != 2 || p.State().Index != 2 || to.Newest(1) != 2 {
-		t.Errorf("%d keys at %+v, newest snapshot %d", p.Table.Len(), p.State(), to.Newest(1))
+		t.Errorf("after load: %d keys, state %+v, newest snapshot %d; want 2 keys, and index 2 for both",
+			p.Table.Len(), p.State(), to.Newest(1))
 	}
 }
 
 func TestReceiver_RefusesAHeaderOfAnotherSize(t *testing.T) {
 	for _, size := range []int{0, 27, 29} {
 		if err := new(Receiver).Receive(t.Context(), ring.NodeID{}, make([]byte, size), 0, nil); err == nil {
-			t.Errorf("%d bytes are accepted", size)
+			t.Errorf("Receive accepted a %d-byte header, want an error", size)
 		}
 	}
 }

@@ -135,7 +135,8 @@ func (s *Store) WriteSideloaded(ctx context.Context) {
 		}
 		if err := s.Sideloaded.Flush(ctx); err != nil && ctx.Err() == nil {
 			s.Logger.Error(
-				"a renamed or copied collection is not in its file yet; no data is lost, because the log is kept",
+				"cannot write the file for a renamed or copied collection; no data is lost because the "+
+					"log is retained",
 				"err", err)
 			retry = time.After(noSpaceRetryAfter)
 		}

@@ -12,12 +12,13 @@ func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
 		put(t, s.Partitions, "key", "value")
 		for _, changed := range []bool{true, false} {
 			if bytes, err := s.Write(t.Context(), s.Partitions.OfGroup(1)); err != nil || (bytes > 0) != changed {
-				t.Fatalf("changed %v: %d bytes, %v", changed, bytes, err)
+				t.Fatalf("Write with changed=%v returned %d bytes, error %v; want no error, and bytes "+
+					"written only after a change", changed, bytes, err)
 			}
 		}
 	}
 	if got := indexesOnDisk(t, s); !slices.Equal(got, []uint64{3, 2}) || s.Newest(1) != 3 {
-		t.Errorf("on disk: %v, newest: %d", got, s.Newest(1))
+		t.Errorf("snapshot indexes = %v, Newest(1) = %d; want [3 2] and 3", got, s.Newest(1))
 	}
 }
 
@@ -29,7 +30,7 @@ func TestStore_DropLeavesNothingOfAReplica(t *testing.T) {
 	check(t, errors.Join(err, s.saveLowWatermarks(map[uint32]uint64{1: 1})))
 	check(t, s.Drop(p))
 	if len(indexesOnDisk(t, s)) > 0 || s.Newest(1) > 0 || p.Table.Len() > 0 || len(s.Dir.LowWatermarks()) > 0 {
-		t.Errorf("files %v, newest %d, %d keys, marks %v",
+		t.Errorf("after Drop: snapshots %v, newest index %d, %d keys, low watermarks %v; want all empty",
 			indexesOnDisk(t, s), s.Newest(1), p.Table.Len(), s.Dir.LowWatermarks())
 	}
 }

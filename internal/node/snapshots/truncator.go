@@ -41,7 +41,7 @@ type truncatedGroups interface {
 }
 
 // errCannotAppend means that a group cannot accept entries at the moment.
-var errCannotAppend = errors.New("the group accepts no entry now")
+var errCannotAppend = errors.New("the group cannot accept entries at the moment")
 
 // truncator writes a node's snapshots and truncates its log. It is not safe for concurrent use.
 type truncator struct {
@@ -65,7 +65,7 @@ func (t *truncator) round(ctx context.Context, progress func(float64)) (bytes in
 		return bytes, err
 	}
 	if err := t.truncate(ctx, t.keep); err != nil {
-		return bytes, fmt.Errorf("shorten the log: %w", err)
+		return bytes, fmt.Errorf("truncate the log: %w", err)
 	}
 	size, err := t.unblock(ctx, idle)
 	if err != nil {
@@ -175,7 +175,7 @@ func (t *truncator) unblock(ctx context.Context, idle []uint32) (bytes int64, er
 			idle = slices.DeleteFunc(idle, func(g uint32) bool { return g == group })
 		}
 		if err := t.truncate(ctx, t.keep); err != nil {
-			return bytes, fmt.Errorf("shorten the log: %w", err)
+			return bytes, fmt.Errorf("truncate the log: %w", err)
 		}
 	}
 }

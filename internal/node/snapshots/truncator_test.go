@@ -105,10 +105,10 @@ func TestTruncator_DeletesNothingAfterAFailure(t *testing.T) {
 	for _, step := range []string{"save map[1:15]", "record"} {
 		w := &fakeNode{truncatable: true, infos: snapshotInfos(1, 20, 2), fails: map[string]error{step: errors.New("no")}}
 		if err := w.truncator().truncate(t.Context(), 2); err == nil {
-			t.Errorf("%s fails, but no error is returned", step)
+			t.Errorf("truncate returned nil although step %s failed, want an error", step)
 		}
 		if slices.ContainsFunc(w.events, func(e string) bool { return strings.HasPrefix(e, "truncate") }) {
-			t.Errorf("%s fails: %q", step, w.events)
+			t.Errorf("events after step %s failed = %q, want no truncation", step, w.events)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func TestTruncator_RoundWritesThenTruncatesThenUnblocksIdleGroups(t *testing.T) 
 		"move 0", "move 2", "(", "save map[]", ")",
 	} // group 0 still pins the log, but waits for the next round
 	if err != nil || bytes != 320 || !slices.Equal(w.events, want) {
-		t.Errorf("%d bytes, %v, %q", bytes, err, w.events)
+		t.Errorf("round() = %d, %v with events %q; want 320, nil with events %q", bytes, err, w.events, want)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestTruncator_OnlyASuccessfulRoundResetsTheGrowth(t *testing.T) {
 	grown := func(want int64) {
 		t.Helper()
 		if got := k.growth.bytes(int64(w.recordBytes)); got != want {
-			t.Errorf("grown by %d, want %d", got, want)
+			t.Errorf("log growth = %d bytes, want %d", got, want)
 		}
 	}
 	grown(1001)

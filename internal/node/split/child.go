@@ -54,7 +54,7 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 		defer f.SetDuplicateBytes(0)
 		if s.divideTable(a, late) && s.awaitMajority(a) {
 			parent.Splits.EndSplit()
-			s.Logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", f.Into)
+			s.Logger.Info("partition split completed", "partition", parent.Number, "slot", f.At, "new", f.Into)
 			s.saveParent(parent)
 		}
 	})
@@ -115,7 +115,7 @@ func (s *Splitter) fill(a *applied) bool {
 	a.child.Table.FreeGarbage()
 	err := a.Fill(a.child.Table, s.Context.Err)
 	if err != nil && s.Context.Err() == nil {
-		s.Fatal("copy the entries of a new partition", err)
+		s.Fatal("copy the keys to a new partition", err)
 	}
 	return err == nil
 }
@@ -138,7 +138,7 @@ func (s *Splitter) Adopt(child *partition.Partition, hard raftgroup.HardState) b
 func (s *Splitter) startRaft(child *partition.Partition, start raftgroup.RaftConfig) bool {
 	err := child.StartRaft(start, s.Begin)
 	if err != nil {
-		s.Fatal("begin a new partition", err)
+		s.Fatal("start a new partition", err)
 	}
 	return err == nil
 }
@@ -177,7 +177,7 @@ func (s *Splitter) save(p *partition.Partition) bool {
 		// Without an error, the table is being replaced or p is itself being split.
 		pause := longPause
 		if err != nil && s.Context.Err() == nil {
-			s.Logger.Error("cannot write a snapshot after a split; it is tried again",
+			s.Logger.Error("cannot write a snapshot after a split; will retry",
 				"partition", p.Number, "err", err)
 			pause = retryAfter
 		}

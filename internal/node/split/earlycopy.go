@@ -153,9 +153,9 @@ func (s *Splitter) KeepVote(m *raftgroup.Message) {
 }
 
 var (
-	errBroken   = errors.New("the copy has to begin again")
+	errBroken   = errors.New("the copy must be restarted")
 	errSplit    = errors.New("the partition has been split or removed")
-	errNoMemory = errors.New("the budget is exhausted")
+	errNoMemory = errors.New("the memory budget is exhausted")
 )
 
 // copy copies the moving keys to the child's table and keeps them up to date until the split is
@@ -194,7 +194,8 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 		timeutil.Sleep(ctx, rest) // the next step notices if ctx was canceled
 	}
 	if err == errNoMemory {
-		s.Logger.Warn("the container has no memory left for the copy of a split; the keys are moved after the split",
+		s.Logger.Warn("the container has no memory left to copy keys ahead of a split; moving them after "+
+			"the split instead",
 			"partition", c.parent.Number)
 	}
 	return err

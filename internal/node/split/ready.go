@@ -44,7 +44,7 @@ func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 func (s *Splitter) handleReady(_ context.Context, body []byte) ([]byte, error) {
 	child, size := binary.Uvarint(body)
 	if size <= 0 || child >= uint64(len(s.all)) {
-		return nil, errors.New("not the number of a partition")
+		return nil, errors.New("invalid partition number")
 	}
 	ready := false
 	s.Loop.DoAndWait(func() {

@@ -68,7 +68,7 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 			continue
 		}
 		if !warned {
-			s.Logger.Warn("a split waits for memory; delete something or raise memory-limit",
+			s.Logger.Warn("a split is waiting for memory; delete some keys or raise memory-limit",
 				"partition", c.parent.Number, "bytes", need)
 			warned = true
 		}

@@ -141,11 +141,12 @@ func (f *fixture) putAll(route func(key []byte) *partition.Partition, bytes int)
 func (f *fixture) expectDivided(bytes int) {
 	f.t.Helper()
 	if f.parent.Splits.HasMovedKeys() || f.child.Table.Len() == 0 || f.parent.Table.Len()+f.child.Table.Len() != keys {
-		f.t.Fatalf("the parent has %d keys, and the child %d", f.parent.Table.Len(), f.child.Table.Len())
+		f.t.Fatalf("parent has %d keys and child has %d, want a finished split with %d keys divided between them",
+			f.parent.Table.Len(), f.child.Table.Len(), keys)
 	}
 	for i := range keys {
 		if got := f.set.Partition(key(i)).Table.ValueBytes(key(i)); int(got) != bytes {
-			f.t.Fatalf("%s has %d bytes, want %d", key(i), got, bytes)
+			f.t.Fatalf("ValueBytes(%s) = %d, want %d", key(i), got, bytes)
 		}
 	}
 }
@@ -155,14 +156,15 @@ func TestSplitter_ChildInheritsTheWritesDuringTheCopyAndTakesTheLaterOnes(t *tes
 		f := newFixture(t)
 		f.step()
 		if f.child.Table.Len() == 0 || len(f.set.Present()) != 1 {
-			t.Fatalf("after the copy: %d keys in the child, %d partitions", f.child.Table.Len(), len(f.set.Present()))
+			t.Fatalf("after the copy: child has %d keys, node has %d partitions; want some keys and "+
+				"still 1 partition", f.child.Table.Len(), len(f.set.Present()))
 		}
 		f.putAll(f.set.Partition, 10)
 		f.step()
 		f.expectDivided(10)
 		for i := range keys {
 			if f.set.Partition(key(i)) == f.child && !errors.Is(f.put(f.parent, key(i), 1), partition.ErrNoLeader) {
-				t.Fatalf("the parent has not refused a write to %s, which has moved", key(i))
+				t.Fatalf("parent did not reject a write to the moved key %s with ErrNoLeader", key(i))
 			}
 		}
 		f.putAll(f.set.Partition, 20)
@@ -177,7 +179,7 @@ func TestSplitter_CopiesAfterTheEntryIfThereIsNoEarlyCopy(t *testing.T) {
 		f.diskFull.Store(true)
 		f.step()
 		if f.child.Mode() != partition.ModeForming {
-			t.Fatalf("a child without a snapshot is in mode %d", f.child.Mode())
+			t.Fatalf("mode of the child without a snapshot = %d, want ModeForming", f.child.Mode())
 		}
 		if held := f.parent.Table.Len() + f.child.Table.Len(); held != keys {
 			t.Errorf("while the disk is full, the tables have %d keys, want %d", held, keys)
@@ -196,12 +198,12 @@ func TestSplitter_ParentKeepsItsLogUntilTheChildIsSaved(t *testing.T) {
 		f.step()
 		f.putAll(f.set.Partition, 10)
 		if !f.parent.Splits.LogNeeded() || !f.child.Leads() {
-			t.Fatal("the child must serve its keys, and depend on the parent's log")
+			t.Fatal("while the disk is full, want the child to be leading and the parent's LogNeeded() to be true")
 		}
 		f.diskFull.Store(false)
 		f.step()
 		if f.parent.Splits.LogNeeded() {
-			t.Error("the parent keeps its log for a child with a snapshot")
+			t.Error("LogNeeded() = true after the child was saved, want false")
 		}
 	})
 }
@@ -216,7 +218,7 @@ func TestSplitter_WaitsForTheMemoryForItsCopy(t *testing.T) {
 		f.step()
 		f.parent.Locked(func(g *statemachine.Group) {
 			if g.HasSplit(1) || f.child.Table.Len() > 0 {
-				t.Error("the split has not waited")
+				t.Error("the split proceeded without enough memory, want it to wait")
 			}
 		})
 		usage.SetLimit(0)
@@ -224,7 +226,7 @@ func TestSplitter_WaitsForTheMemoryForItsCopy(t *testing.T) {
 		f.step()
 		f.expectDivided(4000)
 		if f.ReservedBytes() != 0 {
-			t.Errorf("%d bytes are still reserved", f.ReservedBytes())
+			t.Errorf("ReservedBytes() = %d after the split, want 0", f.ReservedBytes())
 		}
 	})
 }
@@ -239,12 +241,13 @@ func TestSplitter_InAContainerKeepsMemoryReservedUntilARestartWouldLoadEachKeyOn
 		f.step()
 		f.expectDivided(4000)
 		if f.ReservedBytes() == 0 {
-			t.Error("the reservation has ended before the snapshots")
+			t.Error("ReservedBytes() = 0 before the snapshots were written, want the reservation to remain")
 		}
 		f.diskFull.Store(false)
 		time.Sleep(3 * time.Second)
 		if saved := f.savedKeys[0].Load() + f.savedKeys[1].Load(); saved != keys || f.ReservedBytes() != 0 {
-			t.Errorf("the new snapshots have %d of %d keys, and %d bytes are reserved", saved, keys, f.ReservedBytes())
+			t.Errorf("new snapshots contain %d keys, want %d; ReservedBytes() = %d, want 0",
+				saved, keys, f.ReservedBytes())
 		}
 	})
 }
@@ -257,7 +260,8 @@ func TestSplitter_GivesUpItsCopyWhenTheBudgetIsExhausted(t *testing.T) {
 		budget.AddTables(budget.Size() - budget.Used() + 1)
 		time.Sleep(time.Second)
 		if f.child.Table.Len() > 0 || budget.Level() == footprint.Exhausted {
-			t.Errorf("the copy still has %d keys, and the level is %d", f.child.Table.Len(), budget.Level())
+			t.Errorf("child has %d keys and budget level is %d, want the copy discarded and the budget no "+
+				"longer exhausted", f.child.Table.Len(), budget.Level())
 		}
 		f.step()
 		f.expectDivided(4000)
@@ -277,7 +281,8 @@ func TestSplitter_EntriesWaitForTheMemoryOfMovedKeys(t *testing.T) {
 			intake := f.set.Limiter.Intake
 			committed, uncommitted := intake.AdmitCommitted(1), intake.AdmitUncommitted(false)
 			if !errors.Is(committed, want) || !errors.Is(uncommitted, want) {
-				t.Errorf("%s, entries get %v and %v, want %v", when, committed, uncommitted, want)
+				t.Errorf("%s: AdmitCommitted() = %v, AdmitUncommitted() = %v; want %v",
+					when, committed, uncommitted, want)
 			}
 		}
 		f.step()

@@ -159,7 +159,7 @@ func (s *Splitter) propose(parent *partition.Partition, split command.Split) {
 	s.Postpone(parent.Number, retryAfter)
 	part := partition.Part{Partition: parent, Entry: command.AppendSplit(command.Begin(nil), split), Internal: true}
 	if _, err := s.Partitions.Writer.SubmitAll(s.Partitions.Now(), []partition.Part{part}); err != nil {
-		s.Logger.Debug("a split was not proposed; it is tried again", "partition", parent.Number, "err", err)
+		s.Logger.Debug("cannot propose a split; will retry", "partition", parent.Number, "err", err)
 	}
 }
 

@@ -26,7 +26,7 @@ var (
 	ErrReadOnly = wire.NewError(wire.ReadOnly,
 		"You can't write against a read only replica: this cluster is a standby.")
 	// ErrNotStandby is returned for a replayed write to a cluster that is not a standby.
-	ErrNotStandby = wire.NewError(wire.Unsupported, "only a standby takes replayed writes")
+	ErrNotStandby = wire.NewError(wire.Unsupported, "only a standby accepts replayed writes")
 )
 
 // State holds the node's view of the meta.SettingStandby setting and of the follower's progress.
@@ -82,7 +82,7 @@ func (s *State) Status(now int64) *wire.StandbyStatus {
 	if !s.on.Load() {
 		return nil
 	}
-	const advice = "does vega-client follow run, and what does it print?"
+	const advice = "check that vega-client follow is running, and look at its output"
 	status := &wire.StandbyStatus{CompleteMs: s.complete.Load()}
 	status.DifferingUsers = s.view.Load().Setting(meta.SettingStandbyUsers)
 	lag := time.Duration(now-status.CompleteMs) * time.Millisecond
@@ -92,7 +92,7 @@ func (s *State) Status(now int64) *wire.StandbyStatus {
 	case status.CompleteMs == 0:
 		status.Problem = "no follower has reported a complete copy: " + advice
 	case lag > maxLag:
-		status.Problem = fmt.Sprintf("it may lack the writes of the last %v: %s", lag.Round(time.Second), advice)
+		status.Problem = fmt.Sprintf("it may be missing the last %v of writes: %s", lag.Round(time.Second), advice)
 	}
 	return status
 }

@@ -16,11 +16,13 @@ func standbyState() *State {
 func TestState_AdmitsOnlyTheWritesThatFitTheRole(t *testing.T) {
 	s := standbyState()
 	if !errors.Is(s.Admit(false), ErrReadOnly) || s.Admit(true) != nil {
-		t.Errorf("standby: a client gets %v, a follower %v", s.Admit(false), s.Admit(true))
+		t.Errorf("standby: Admit(false) = %v, Admit(true) = %v; want ErrReadOnly and nil",
+			s.Admit(false), s.Admit(true))
 	}
 	s.Update(nil)
 	if s.Admit(false) != nil || s.Admit(true) == nil {
-		t.Errorf("promoted: a client gets %v, a follower %v", s.Admit(false), s.Admit(true))
+		t.Errorf("after promotion: Admit(false) = %v, Admit(true) = %v; want nil and an error",
+			s.Admit(false), s.Admit(true))
 	}
 }
 
@@ -28,14 +30,16 @@ func TestState_KeysExpireOnlyBehindTheFollower(t *testing.T) {
 	const now, complete = 1_000_000, 900_000
 	s := standbyState()
 	if got := s.ExpiryTime(now); got != ReplayTime || s.Status(now).Problem == "" {
-		t.Errorf("without a report: keys expire up to %d, status %+v", got, s.Status(now))
+		t.Errorf("without a report: ExpiryTime() = %d, Status() = %+v; want ReplayTime and a problem",
+			got, s.Status(now))
 	}
 	s.Report(complete, "")
 	s.Report(complete-1, "") // an out-of-order report, which must be ignored
 	if got := s.ExpiryTime(now); got != complete-marginMs {
-		t.Errorf("keys expire up to %d", got)
+		t.Errorf("ExpiryTime() = %d, want %d", got, complete-marginMs)
 	}
 	if s.Status(complete).Problem != "" || s.Status(now).Problem == "" {
-		t.Errorf("without lag: %+v; with lag: %+v", s.Status(complete), s.Status(now))
+		t.Errorf("Status() = %+v without lag and %+v with lag, want a problem only with lag",
+			s.Status(complete), s.Status(now))
 	}
 }

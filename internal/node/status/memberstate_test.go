@@ -21,9 +21,10 @@ func TestMemberState_IsReportedWithItsStartTime(t *testing.T) {
 		{"active", meta.Member{}, true, wire.NodeStatus{State: wire.NodeActive, Since: joined}},
 		{"draining", meta.Member{State: meta.Draining, StateMs: since}, true, wire.NodeStatus{State: wire.NodeDraining, Since: since, Draining: true}},
 		{"leaving", meta.Member{State: meta.Leaving, StateMs: since}, true, wire.NodeStatus{State: wire.NodeDraining, Since: since, Draining: true, Leaving: true}},
-		{"down, and silent before", meta.Member{State: meta.Draining, StateMs: since, DownSinceMs: down}, false,
+		{"marked as down after a silence",
+			meta.Member{State: meta.Draining, StateMs: since, DownSinceMs: down}, false,
 			wire.NodeStatus{State: wire.NodeDown, Since: down - peers.SilentMs, Draining: true}},
-		{"not found to be down yet", meta.Member{}, false, wire.NodeStatus{State: wire.NodeDown}},
+		{"not yet marked as down", meta.Member{}, false, wire.NodeStatus{State: wire.NodeDown}},
 	} {
 		c.member.ID = ring.NodeID{1}
 		c.member.JoinedMs = joined

@@ -23,10 +23,11 @@ func TestMove_ProgressIsWhatItsLeaderHasSent(t *testing.T) {
 
 	s := moveStatus(copying, &part, all)
 	if s.Percent != 25 || s.BytesDone != 2_500_000 || s.BytesPerSecond != 1_250_000 || s.SecondsLeft != 6 {
-		t.Errorf("a quarter has been sent: %+v", s)
+		t.Errorf("moveStatus with a quarter of the snapshot sent = %+v, want 25 percent, 2500000 bytes, "+
+			"1250000 bytes/s and 6 s left", s)
 	}
 	if s := moveStatus(copying, &part, nil); s.Percent != 0 || s.SecondsLeft != -1 {
-		t.Errorf("nothing is being sent: %+v", s)
+		t.Errorf("moveStatus without a transfer = %+v, want 0 percent and no time estimate", s)
 	}
 	part.Replicas[0].Match = 900
 	if s := moveStatus(copying, &part, nil); s.Percent != 90 || s.SecondsLeft != -1 {

@@ -123,9 +123,10 @@ func (c *Collector) WhyNotReady() string {
 		return ""
 	}
 	if !k.HearsMetaLeader() {
-		return "this node needs a majority of the meta group to finish its start: are the other nodes running?"
+		return "this node needs a majority of the meta group to finish starting up; check that the other " +
+			"nodes are running"
 	}
-	return "this node is checking whether its replicas are current"
+	return "this node is checking whether its replicas are up to date"
 }
 
 // Detached is like members.Member.Detached, but also reports a stalled disk. It returns "" while
@@ -135,7 +136,7 @@ func (c *Collector) Detached() string {
 		return ""
 	}
 	if blocked := c.Log.BlockedFor(); blocked > nodeapi.CutOffAfter {
-		return fmt.Sprintf("this node's disk has not answered for %v", blocked.Round(time.Second))
+		return fmt.Sprintf("this node's disk has not responded for %v", blocked.Round(time.Second))
 	}
 	if c.Cluster == nil {
 		return ""

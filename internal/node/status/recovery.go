@@ -39,8 +39,8 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	// split off, or none of its nodes responded.
 	newest := changelog.NewestSpans(spans)
 	if slices.ContainsFunc(lacking, func(partition int) bool { return newest[partition].Last > 0 }) {
-		s.Problem = "the change log has lost records, and has no snapshot since. " +
-			"If this lasts, give the nodes larger or faster disks; their logs name the cause"
+		s.Problem = "the change log has lost records, and no snapshot has been taken since. If this " +
+			"persists, give the nodes larger or faster disks; their logs show the cause"
 	}
 	return s
 }
@@ -59,7 +59,8 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 		case !answers:
 			continue
 		case r.Archive == nil:
-			s.Error = fmt.Sprintf("node %s uploads nothing: it lacks the setting so far", view.NameOf(&m))
+			s.Error = fmt.Sprintf("node %s is not uploading: it has not received the archive setting yet",
+				view.NameOf(&m))
 			continue
 		case r.Archive.Error != "":
 			s.Error = fmt.Sprintf("node %s: %s", view.NameOf(&m), r.Archive.Error)

@@ -64,7 +64,8 @@ func TestMerge_DescribesSilentNodesFromTheMetaState(t *testing.T) {
 		t.Errorf("the third node is %+v, want it down and never seen, with 2 replicas", n)
 	}
 	if len(s.Partitions) != 2 || s.Nodes[0].State != wire.NodeActive || s.Nodes[0].Meta != "voter" {
-		t.Errorf("%d partitions, %+v", len(s.Partitions), s.Nodes[0])
+		t.Errorf("got %d partitions and first node %+v, want 2 partitions and an active meta group voter",
+			len(s.Partitions), s.Nodes[0])
 	}
 }
 
@@ -94,7 +95,9 @@ func TestAddMembers_CountsPartitionsThatLackReplicasOrALeader(t *testing.T) {
 		o.addMembers(&s, &topology)
 		p := s.Partitions
 		if p.Degraded != c.degraded || p.WithoutMajority != c.withoutMajority || p.WithoutLeader != 1 || s.Members[0].Leads != 1 {
-			t.Errorf("%d peers are up: %+v", c.heard, p)
+			t.Errorf("with %d peers up: partition counts = %+v, want %d degraded, %d without a majority, 1 "+
+				"without a leader and 1 led by this node",
+				c.heard, p, c.degraded, c.withoutMajority)
 		}
 	}
 }
@@ -119,7 +122,7 @@ func TestDescribeGroup_ReportsHowEachReplicaGetsTheLog(t *testing.T) {
 func TestUnusable_NamesOnlyTheSafetyNetsThatAreInUse(t *testing.T) {
 	got := unusable(&stats.ChangeLog{}, nil, &wire.StandbyStatus{Problem: "the source is gone"})
 	if !maps.Equal(got, map[string]int64{"undo": 0, "standby": 1}) {
-		t.Error(got)
+		t.Errorf("unusable() = %v, want map[standby:1 undo:0]", got)
 	}
 }
 
@@ -127,6 +130,6 @@ func TestChangeLogStatus_ReportsAGapWithoutABaseSnapshot(t *testing.T) {
 	gap := changelog.Span{Last: 5, Since: changelog.NoBaseSnapshot}
 	s := changeLogStatus(1, reports{self: {ChangeLog: []changelog.Span{gap}}})
 	if s.Problem == "" || len(s.Lacking) != 1 || changeLogStatus(1, reports{self: {}}) != nil {
-		t.Errorf("changeLogStatus = %+v, want a problem and 1 lacking partition (and nil without a change log)", s)
+		t.Errorf("changeLogStatus = %+v, want a problem and 1 partition in Lacking (and nil without a change log)", s)
 	}
 }

@@ -81,16 +81,16 @@ func (c *Collector) WatchWrites(ctx context.Context, front FrontEnd, logger *slo
 	for timeutil.Sleep(ctx, sampleInterval) {
 		for cause, why := range m.sample() {
 			if why != "" {
-				logger.Warn("this node refuses writes", "cause", cause, "why", why)
+				logger.Warn("this node is rejecting writes", "cause", cause, "why", why)
 			} else {
-				logger.Info("this node no longer refuses writes for this cause", "cause", cause)
+				logger.Info("this node is no longer rejecting writes for this cause", "cause", cause)
 			}
 		}
 		if changed := lowered.sample(limiter.Lowered()); changed && lowered.holds {
 			logger.Warn("the memory limit was lowered, because the container is short of memory",
 				"limitBytes", limiter.Usage.Limit(), "do", "give the container more memory")
 		} else if changed {
-			logger.Info("the memory limit is restored", "limitBytes", limiter.Usage.Limit())
+			logger.Info("the memory limit was restored", "limitBytes", limiter.Usage.Limit())
 		}
 	}
 }
@@ -142,13 +142,13 @@ func (m *writeMonitor) causes() map[string]string {
 		found[wire.CauseMemory] = set.Limiter.Explain()
 	case peer != "":
 		found[wire.CausePeerMemory] = fmt.Sprintf(
-			"the memory is full on node %s: raise its memory-limit, or delete keys", peer)
+			"node %s is out of memory: raise its memory-limit, or delete keys", peer)
 	}
 	if m.diskIsFull() {
-		found[wire.CauseDiskFull] = "the disk is full: free space on the disk of data-dir, or enlarge it"
+		found[wire.CauseDiskFull] = "the disk is full: free up space on the disk that holds data-dir, or enlarge it"
 	}
 	if m.Log != nil && m.Log.BlockedFor() > sampleInterval {
-		found[wire.CauseDiskStalled] = "the disk does not respond: check the device, and what else is using it"
+		found[wire.CauseDiskStalled] = "the disk is not responding: check the device, and what else is using it"
 	}
 	if set.Clustered() && set.Own.AddressClaimed.Load() {
 		found[wire.CauseAddress] = partition.ErrAddressClaimed.Error()
@@ -165,7 +165,8 @@ func (m *writeMonitor) causes() map[string]string {
 		}
 	}
 	if m.bufferRefusals.grows {
-		found[wire.CauseBuffers] = "its clients have used up buffer-limit: raise it, or find them in CLIENT LIST"
+		found[wire.CauseBuffers] = "clients have used up buffer-limit: raise the limit, or find those " +
+			"clients with CLIENT LIST"
 	}
 	if m.front.Paused() {
 		found[wire.CausePause] = "CLIENT PAUSE is in effect: wait until it ends, or send CLIENT UNPAUSE"

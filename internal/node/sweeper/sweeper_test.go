@@ -82,17 +82,19 @@ func TestSweeper_AdvancesLogTimeWithoutWrites(t *testing.T) {
 	b := newSweepBench(t)
 	b.putExpiring()
 	if b.sweepAfter(0) != 0 || b.p.Table.Len() != 1 {
-		t.Error("a key was swept before its time, or log time has moved on")
+		t.Error("before the key expired, the sweeper removed it or wrote a log entry; want neither")
 	}
 	if got := b.sweepAfter(200 * time.Millisecond); got != 1 || b.p.Table.Len() != 1 {
-		t.Errorf("%d entries move log time on, %d keys; want 1 and 1: only log time expires a key", got, b.p.Table.Len())
+		t.Errorf("first sweep after expiry: %d log entries written, %d keys left; want 1 and 1, because "+
+			"log time must advance first", got, b.p.Table.Len())
 	}
 	if b.sweepAfter(0) != 0 || b.p.Table.Len() != 0 || b.Expired.Load() != 1 {
-		t.Errorf("the key is not swept: %d keys, %d expired", b.p.Table.Len(), b.Expired.Load())
+		t.Errorf("second sweep after expiry: %d keys left, %d expired; want 0 and 1, and no log entry",
+			b.p.Table.Len(), b.Expired.Load())
 	}
 	for range 3 {
 		if b.sweepAfter(time.Minute) != 0 {
-			t.Error("log time is moved on although nothing expires")
+			t.Error("the sweeper wrote a log entry although no key is due to expire")
 		}
 	}
 }
@@ -103,14 +105,14 @@ func TestSweeper_RemovesExpiredFields(t *testing.T) {
 	b := newSweepBench(t)
 	b.call("hsetex key px 100 fields 1 field value")
 	if b.sweepAfter(0); b.p.Table.Len() != 1 {
-		t.Fatal("a field has gone before its time")
+		t.Fatal("the field was removed before it expired")
 	}
 	if b.sweepAfter(200 * time.Millisecond); b.p.Table.Len() != 0 {
-		t.Fatal("the hash is still there")
+		t.Fatal("the hash still exists after its only field expired")
 	}
 	for range 3 {
 		if got := b.sweepAfter(time.Minute); got != 0 {
-			t.Errorf("%d writes although no field is left", got)
+			t.Errorf("the sweeper wrote %d entries with no fields left, want 0", got)
 		}
 	}
 }
@@ -132,7 +134,7 @@ func TestSweeper_RemovesExpiredHashesAmongManyKeysInOneRound(t *testing.T) {
 	}
 	b.round()
 	if left := b.p.Table.Len() - others; left != 0 {
-		t.Errorf("%d of %d hashes are left after one round", left, hashes)
+		t.Errorf("%d of %d expired hashes remain after one round, want 0", left, hashes)
 	}
 }
 
@@ -150,7 +152,7 @@ func TestSweeper_ReturnsTheMemoryOfDeletedHashesInOneRound(t *testing.T) {
 	}
 	b.round()
 	if s := b.p.Table.Stats(); s.Held+s.Dirty > full/2 {
-		t.Errorf("%d of %d bytes are resident for a fifth of the hashes", s.Held+s.Dirty, full)
+		t.Errorf("resident bytes = %d with a fifth of the hashes left, want at most half of %d", s.Held+s.Dirty, full)
 	}
 }
 
@@ -161,10 +163,10 @@ func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
 	entry := command.AppendTransaction(command.Begin(nil), lockAll.Append(nil))
 	err := b.p.Replay(raftgroup.Entry{Type: raftgroup.RecordEntry, Index: 2, Term: 1, Payload: entry})
 	if err != nil || b.p.Locks() == nil {
-		t.Fatalf("the key is not locked: %v", err)
+		t.Fatalf("Replay of a PREPARE returned %v, want no error and the key to be locked", err)
 	}
 	if b.removeWatched(b.p, b.set.Now()+200, [][]byte{[]byte("key")}); b.p.State().Index != 2 {
-		t.Error("the sweeper has written a locked key")
+		t.Error("the sweeper wrote to a locked key")
 	}
 }
 
@@ -189,9 +191,9 @@ func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
 	}
 	expect("without a replica", 3, 0, 0)
 	all[517].SetMode(partition.ModeRaft)
-	expect("after an arrival", 2*restAfter, 2*restAfter, 1)
+	expect("after a replica arrives", 2*restAfter, 2*restAfter, 1)
 	all[517].SetMode(partition.ModeAbsent)
-	expect("after it has left", restAfter, restAfter, 0)
+	expect("after the replica leaves", restAfter, restAfter, 0)
 	round = 4 * restAfter
 	expect("much later", 3, 0, 0)
 	set.Partitions()[899].SetMode(partition.ModeForming)
@@ -200,7 +202,7 @@ func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
 	expect("after the split", 1, 1, 1)
 	// The cached list must be used now. Accessing any partition in all would panic.
 	clear(all)
-	expect("at rest", 10, 10, 1)
+	expect("with no changes", 10, 10, 1)
 }
 
 // The fake clock advances by 1 ms each time it is read, so the duration of a round shows which
@@ -212,9 +214,9 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 		expiredOneIn int
 		budget, want time.Duration
 	}{
-		{"few have expired", 50, 5 * time.Millisecond, 5 * time.Millisecond},
-		{"all have expired", 1, 5 * time.Millisecond, catchUpBudget},
-		{"the budget is higher", 1, 30 * time.Millisecond, 30 * time.Millisecond},
+		{"few keys expired", 50, 5 * time.Millisecond, 5 * time.Millisecond},
+		{"all keys expired", 1, 5 * time.Millisecond, catchUpBudget},
+		{"budget above catchUpBudget", 1, 30 * time.Millisecond, 30 * time.Millisecond},
 	} {
 		b := newSweepBench(t)
 		for i := range keys {

@@ -33,12 +33,12 @@ func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 	const all, half = ring.Slots - 1, ring.Slots/2 - 1
 	u := mergeUsage(twoNodes(), map[ring.NodeID]*UsageReport{first: report(900, all, true), second: report(500, all, false)})[0]
 	if u == nil || u.Minute.All != 20 || u.Bytes != 900 || u.Capacity != 3600 || u.FreeBytes != 500 {
-		t.Errorf("want the requests of both, the leader's size and the least free memory: %+v", u)
+		t.Errorf("mergeUsage() = %+v, want both nodes' requests, the leader's size and the smaller free memory", u)
 	}
 	for name, reports := range map[string]map[ring.NodeID]*UsageReport{
-		"a follower is missing":       {first: report(900, all, true)},
-		"no node leads":               {first: report(900, all, false), second: report(500, all, false)},
-		"the leader knows of a split": {first: report(900, half, true), second: report(500, all, false)},
+		"a follower is missing":     {first: report(900, all, true)},
+		"no leader":                 {first: report(900, all, false), second: report(500, all, false)},
+		"only the leader has split": {first: report(900, half, true), second: report(500, all, false)},
 	} {
 		if usage := mergeUsage(twoNodes(), reports); len(usage) > 0 {
 			t.Errorf("%s: mergeUsage returned %+v, want nothing", name, usage[0])
@@ -80,6 +80,6 @@ func TestMergeTransactions_ListsEachPendingBatchOnceAndTheOldestFirst(t *testing
 		{Pending: []wire.PendingStatus{{ID: "old", AgeMs: 9, Locked: []int{1}}}},
 	})
 	if len(s.Pending) != 2 || s.Pending[0].AgeMs != 9 || !slices.Equal(s.Pending[0].Locked, []int{1, 3}) {
-		t.Errorf("the pending batches are %+v, want 2, the first 9 ms old and locked in partitions 1 and 3", s.Pending)
+		t.Errorf("Pending = %+v, want 2 transactions, the first 9 ms old and locked in partitions 1 and 3", s.Pending)
 	}
 }

@@ -160,7 +160,7 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 			policy = crosspartition.Policy{}
 		}
 		if together != was && m.storeDecision(ctx, together) == nil {
-			logger.Info("the setting leaders auto has a new result", "together", together)
+			logger.Info("leaders auto has changed the placement of partition leaders", "together", together)
 		}
 	}
 }

@@ -167,7 +167,7 @@ func (m *Manager) handleChange(ctx context.Context, c *databaseChange) (any, err
 	exists := func(db int) bool { return db >= 0 && db < database.Count }
 	flushesAll := !c.Swap && c.A == database.All
 	if !exists(c.B) || (!exists(c.A) && !flushesAll) {
-		return nil, fmt.Errorf("there is no such database: %+v", *c)
+		return nil, fmt.Errorf("no such database: %+v", *c)
 	}
 	return cmp.Or(WireError(m.commitChange(ctx, *c)), &wire.Error{Status: wire.OK}), nil
 }

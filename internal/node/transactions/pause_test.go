@@ -35,13 +35,13 @@ func TestGate_PausesFromTheLastBatchUntilAllPartitionsAreResumed(t *testing.T) {
 		<-first
 		<-second
 		if got := time.Since(start); got != 10*time.Millisecond {
-			t.Errorf("the pause has started after %v, want the 10ms of the running batch", got)
+			t.Errorf("pause started after %v, want 10ms (when the running batch left)", got)
 		}
 		g.handle(pauseRequest(exchange.Resume, 1, 3), nil)
 		g.handle(pauseRequest(exchange.Resume, 2, 2), nil)
 		time.AfterFunc(5*time.Millisecond, func() { g.handle(pauseRequest(exchange.Resume, 2, 1), nil) })
 		if got := waitOfBatch(g); got != 5*time.Millisecond {
-			t.Errorf("a batch has waited for %v, want the 5ms until the last Resume", got)
+			t.Errorf("batch waited %v, want 5ms (until the last Resume)", got)
 		}
 	})
 }
@@ -51,16 +51,16 @@ func TestGate_EndsAForgottenPauseAndThenLetsBatchesPass(t *testing.T) {
 		g := newGate()
 		<-askPause(g, 1, 1)
 		if got := waitOfBatch(g); got != maxPause {
-			t.Errorf("a batch has waited for %v, want %v", got, maxPause)
+			t.Errorf("batch waited %v, want %v", got, maxPause)
 		}
 		ended := time.Now()
 		next := askPause(g, 2, 1)
 		if got := waitOfBatch(g); got != 0 {
-			t.Errorf("after the pause, a batch has waited for %v, want no wait", got)
+			t.Errorf("batch waited %v after the pause, want 0", got)
 		}
 		<-next
 		if got := time.Since(ended); got < maxPause {
-			t.Errorf("the next pause has started after %v, want at least %v", got, maxPause)
+			t.Errorf("next pause started after %v, want at least %v", got, maxPause)
 		}
 	})
 }

@@ -84,15 +84,16 @@ func TestManager_PassesOnlyRequestsForItsPartitionsToTheService(t *testing.T) {
 		return refused
 	}
 	if !refuses(1) {
-		t.Error("a request was accepted without a service")
+		t.Error("a request was accepted before SetService, want it rejected")
 	}
 	m.SetService(service)
 	if refuses(1) || !refuses(4) {
-		t.Error("partition 1 must be served, and partition 4 refused")
+		t.Error("want a request for partition 1 to be served and a request for partition 4 to be rejected")
 	}
 	m.Partitions.SetReady(false)
 	if !refuses(1) || len(service.served) != 1 || service.served[0] != 1 {
-		t.Errorf("the service got requests for the partitions %v", service.served)
+		t.Errorf("served partitions = %v, want [1], and requests to be rejected while the node is not ready",
+			service.served)
 	}
 }
 
@@ -108,7 +109,8 @@ func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
 			wantEpoch = uint64(term + 1)
 		}
 		if service.coordinator != leader || m.leaders.Epoch() != wantEpoch {
-			t.Errorf("term %d: coordinator %v, epoch %d", term+1, service.coordinator, m.leaders.Epoch())
+			t.Errorf("term %d: coordinator = %v, epoch = %d; want %v and %d",
+				term+1, service.coordinator, m.leaders.Epoch(), leader, wantEpoch)
 		}
 	}
 }
@@ -121,14 +123,14 @@ func TestManager_RefusesABatchFromAWrongClock(t *testing.T) {
 		return m.checkClock(m.Partitions.Present()[1], head)
 	}
 	if err := check(coordinator.Unreserved, 2*unreservedSkewMs); !errors.Is(err, partition.ErrCheckFailed) {
-		t.Errorf("a little behind, without a reservation: %v", err)
+		t.Errorf("checkClock for an unreserved batch slightly behind = %v, want ErrCheckFailed", err)
 	}
 	if err := errors.Join(check(reserved, 2*unreservedSkewMs), check(coordinator.Urgent, 1e6)); err != nil {
-		t.Errorf("a little behind with a reservation, or far behind in a flush: %v", err)
+		t.Errorf("checkClock for a reserved batch slightly behind and a flush far behind = %v, want nil", err)
 	}
 	for _, behindMs := range []int64{monoclock.Tolerance + slack, -monoclock.Tolerance - slack} {
 		if err := check(reserved, behindMs); err == nil || !strings.Contains(err.Error(), "clocks") {
-			t.Errorf("%d ms behind: %v", behindMs, err)
+			t.Errorf("checkClock for a batch %d ms behind = %v, want an error about the clocks", behindMs, err)
 		}
 	}
 }
@@ -140,14 +142,14 @@ func TestManager_ComparesClocksWhenALargeBatchIsAnnounced(t *testing.T) {
 
 	m.prepares.announce(p.Number, head, head.Now)
 	if err := m.checkClock(p, head); err != nil {
-		t.Errorf("a slow transfer between equal clocks was refused: %v", err)
+		t.Errorf("checkClock after a slow transfer between synchronized clocks = %v, want nil", err)
 	}
 	if m.checkClock(p, coordinator.PrepareHead{Now: head.Now + 1}) == nil {
-		t.Error("the announcement of one batch excused the delay of another")
+		t.Error("checkClock accepted a late batch based on another batch's announcement, want an error")
 	}
 	m.prepares.announce(p.Number, head, head.Now+2*unreservedSkewMs)
 	if err := m.checkClock(p, head); !errors.Is(err, partition.ErrCheckFailed) {
-		t.Errorf("an announced batch from a slow clock got %v, want ErrCheckFailed", err)
+		t.Errorf("checkClock for an announced batch from a slow clock = %v, want ErrCheckFailed", err)
 	}
 }
 
@@ -163,7 +165,7 @@ func TestManager_ProposesARepeatedPrepareOnlyAfterARefusal(t *testing.T) {
 		refusal       error
 		wantProposals int
 	}{
-		{"a refused request", 0, 1, wire.NewError(wire.Busy, "busy"), 1},
+		{"a rejected request", 0, 1, wire.NewError(wire.Busy, "busy"), 1},
 		{"its second copy", 0, 1, nil, 1},
 		{"its third copy", 0, 1, nil, 0},
 		{"another partition", 1, 1, nil, 1},
@@ -201,7 +203,7 @@ func TestKeyspace_SwapsOnceForASessionAndFlushesOneDatabase(t *testing.T) {
 			}
 		}
 		if err != nil || got != want {
-			t.Errorf("%s: the databases have %v keys, want %v (%v)", step, got, want, err)
+			t.Errorf("%s: key counts per database = %v, want %v (error: %v)", step, got, want, err)
 		}
 	}
 	session := &command.Session{Seq: 1}
@@ -209,5 +211,5 @@ func TestKeyspace_SwapsOnceForASessionAndFlushesOneDatabase(t *testing.T) {
 	expect("swap", k.SwapDatabases(t.Context(), 0, 1, session), [2]int{0, keys})
 	expect("retry", k.SwapDatabases(t.Context(), 0, 1, session), [2]int{0, keys})
 	expect("flush of the other database", k.Flush(t.Context(), 0, nil), [2]int{0, keys})
-	expect("flush of all", k.Flush(t.Context(), database.All, nil), [2]int{})
+	expect("flush of all databases", k.Flush(t.Context(), database.All, nil), [2]int{})
 }

@@ -26,10 +26,10 @@ const (
 // These errors are the reasons why a replica was not checked. In their messages, "it" is the
 // replica.
 var (
-	errBehind     = errors.New("it is behind the log")
+	errBehind     = errors.New("it is lagging behind the leader")
 	errMissed     = errors.New("it has restarted, received a snapshot, or started another check")
-	errMemory     = errors.New("its node is short of memory")
-	errNoAnswer   = errors.New("its node does not answer")
+	errMemory     = errors.New("its node is low on memory")
+	errNoAnswer   = errors.New("its node does not respond")
 	errOnlyMember = errors.New("it is the only replica")
 )
 

@@ -60,7 +60,7 @@ func (r replica) ask(index uint64) (reply hashReply) {
 func (r replica) wantSkipped(index uint64, why error) {
 	r.t.Helper()
 	if got := r.ask(index); got != skipped(why) {
-		r.t.Errorf("the answer for index %d is %+v, want %q", index, got, why)
+		r.t.Errorf("reply for index %d = %+v, want it skipped with %q", index, got, why)
 	}
 }
 
@@ -78,11 +78,11 @@ func TestHasher_AnswersForTheMomentOfTheMarker(t *testing.T) {
 		r.applyMarker(6)
 		r.put([]byte("key"), []byte("second"))
 		if got := r.ask(6); !got.Done || got.Hash != want.Hash {
-			t.Errorf("the answer is %+v, want the hash %d from before the write", got, want.Hash)
+			t.Errorf("reply = %+v, want hash %d from before the write", got, want.Hash)
 		}
 		r.applyMarker(7)
 		if got := r.ask(7); !got.Done || got.Hash == want.Hash {
-			t.Errorf("the answer is %+v, want another hash after the write", got)
+			t.Errorf("reply = %+v, want a different hash after the write", got)
 		}
 	})
 }
@@ -95,7 +95,7 @@ func TestHasher_GivesNoHashForAnotherIndex(t *testing.T) {
 		r.p.Raft().SetApplied(9) // as if a snapshot had been installed
 		r.wantSkipped(6, errMissed)
 		if _, err := peers.HandleJSON(r.Handle)(t.Context(), []byte(`{"partition":1}`)); err == nil {
-			t.Error("a request for an unknown partition gets no error")
+			t.Error("Handle accepted a request for an unknown partition, want an error")
 		}
 	})
 }
@@ -132,7 +132,7 @@ func TestHasher_GivesUpWhenItsViewTakesTooMuchMemory(t *testing.T) {
 		fill()
 		r.wantSkipped(5, errMemory)
 		if r.Partitions.Limiter.Usage.NearPressure() {
-			t.Error("the memory of the view was not freed")
+			t.Error("NearPressure() = true after the hash was abandoned, want the view's memory to be freed")
 		}
 	})
 }

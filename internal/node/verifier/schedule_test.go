@@ -50,18 +50,18 @@ func TestRound_StartsAfterAnUpgradeAndOnTheSchedule(t *testing.T) {
 		{"within the interval", func(*meta.State) {}, start + day - 1, ""},
 		{"after the interval", func(*meta.State) {}, start + day, "schedule"},
 		{"turned off", turnOff, start + 9*day, ""},
-		{"the last round had a clock far ahead", func(*meta.State) {}, start - 9*day, "schedule"},
+		{"last round started in the future", func(*meta.State) {}, start - 9*day, "schedule"},
 		{"a new cluster", func(s *meta.State) { s.VerifyStartedMs = 0 }, start + day - 1, ""},
 		{"a new cluster, a day later", func(s *meta.State) { s.VerifyStartedMs = 0 }, start + day, "schedule"},
-		{"another build", func(s *meta.State) { turnOff(s); s.Members[1].Version = "new" }, start, "upgrade"},
-		{"another cluster version", func(s *meta.State) { s.Settings[0].Value = "3" }, start, "upgrade"},
-		{"a cluster of release 0.1.0", func(s *meta.State) { s.Settings = s.Settings[:1] }, start, "upgrade"},
+		{"a new build", func(s *meta.State) { turnOff(s); s.Members[1].Version = "new" }, start, "upgrade"},
+		{"a new cluster version", func(s *meta.State) { s.Settings[0].Value = "3" }, start, "upgrade"},
+		{"a cluster from release 0.1.0", func(s *meta.State) { s.Settings = s.Settings[:1] }, start, "upgrade"},
 		{"one more node", func(s *meta.State) { s.Members = append(s.Members, s.Members[1]) }, start, ""},
 	} {
 		view := verifiedCluster()
 		c.change(view)
 		if got := roundDue(view, c.now); got != c.want {
-			t.Errorf("%s: the reason for a round is %q, want %q", c.name, got, c.want)
+			t.Errorf("%s: roundDue() = %q, want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -92,7 +92,8 @@ func TestNextPartition_IsTheOneThatHasWaitedLongest(t *testing.T) {
 			"a known difference", func(s *meta.State) { s.Placements[1].Verification.Suspects = []uint64{2} },
 			later, none,
 		},
-		{"a suspect has left", func(s *meta.State) { s.Placements[1].Verification.Suspects = []uint64{7} }, start, 1},
+		{"divergent replica removed",
+			func(s *meta.State) { s.Placements[1].Verification.Suspects = []uint64{7} }, start, 1},
 		{"just skipped", skip, later - 1, none},
 		{"skipped a while ago", skip, later, 1},
 		{"skipped again, within the backoff", skipAfter(60_000), start + 59_999, none},
@@ -108,7 +109,7 @@ func TestNextPartition_IsTheOneThatHasWaitedLongest(t *testing.T) {
 			got = none
 		}
 		if got != c.want {
-			t.Errorf("%s: the next partition is %d, want %d", c.name, got, c.want)
+			t.Errorf("%s: nextPartition() = %d, want %d", c.name, got, c.want)
 		}
 	}
 }

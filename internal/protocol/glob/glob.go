@@ -84,7 +84,8 @@ type (
 const maxSearched = 256
 
 var errPattern = resp.Errf(
-	"the pattern is too complex: parts with ? or [...] between two * may have %d characters in all", maxSearched)
+	"the pattern is too complex: parts with ? or [...] between two * are limited to %d "+
+		"characters in total", maxSearched)
 
 func (s *byteSet) add(low, high byte) {
 	for c := int(low); c <= int(high); c++ {

@@ -28,7 +28,7 @@ func TestGlob_PatternsMatchAsInRedis(t *testing.T) {
 		{"[a-]", "-", false}, {"[a-]", "a", true}, {"[a-]", "^", true}, {"[-a]", "-", true},
 	} {
 		if got := Match([]byte(c.pattern), []byte(c.s)); got != c.want {
-			t.Errorf("%q on %q: %v", c.pattern, c.s, got)
+			t.Errorf("Match(%q, %q) = %v, want %v", c.pattern, c.s, got, c.want)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestGlob_WideningTheLastStarIsEnough(t *testing.T) {
 		pattern := patterns.Draw(t, "pattern")
 		s := alphabet.Draw(t, "s")
 		if got, want := Match(pattern, s), recursive(pattern, s); got != want {
-			t.Fatalf("%q on %q: %v, want %v", pattern, s, got, want)
+			t.Fatalf("Match(%q, %q) = %v, want %v", pattern, s, got, want)
 		}
 	})
 }
@@ -121,17 +121,17 @@ func TestGlob_TimeToMatchDoesNotDependOnThePattern(t *testing.T) {
 		start := time.Now()
 		for range keys {
 			if p.Match(s) {
-				t.Fatal("there is no b")
+				t.Fatalf("pattern %.20q matched a text that contains no b", pattern)
 			}
 		}
 		// Scanning 12 MB takes at most a second, whereas restarting at every byte would take
 		// minutes.
 		if elapsed := time.Since(start); elapsed > 20*time.Second {
-			t.Errorf("%.20q took %v", pattern, elapsed)
+			t.Errorf("matching %.20q took %v, want at most 20s", pattern, elapsed)
 		}
 	}
 	if _, err := Compile([]byte("*" + strings.Repeat("a?", maxSearched) + "*")); err != errPattern {
-		t.Errorf("a search for %d characters and sets: %v", 2*maxSearched, err)
+		t.Errorf("Compile of a middle part with %d elements returned %v, want errPattern", 2*maxSearched, err)
 	}
 }
 

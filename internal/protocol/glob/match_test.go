@@ -77,10 +77,10 @@ func TestMatch_AgreesWithTheDefinitionOnLongPatterns(t *testing.T) {
 		check := func(parts ...[]byte) {
 			s := bytes.Join(parts, nil)
 			if got := p.Match(s); got != byTable(pattern, s) {
-				t.Fatalf("%q and %q: %v", pattern, s, got)
+				t.Fatalf("Match(%q, %q) = %v, want %v", pattern, s, got, !got)
 			}
 			if got := ofPrefix.Match(s); got != bytes.HasPrefix(s, prefix) {
-				t.Fatalf("prefix %q and %q: %v", prefix, s, got)
+				t.Fatalf("Prefix(%q).Match(%q) = %v, want %v", prefix, s, got, !got)
 			}
 		}
 		check(text)
@@ -111,7 +111,7 @@ func TestPatternBytes_IsAnUpperBound(t *testing.T) {
 				}
 			}
 			if bound := PatternBytes(pattern); int(kept) > bound {
-				t.Errorf("%d times %q: %d bytes, but the bound is %d", n, piece, kept, bound)
+				t.Errorf("pattern of %d x %q uses %d bytes, want at most PatternBytes() = %d", n, piece, kept, bound)
 			}
 		}
 	}

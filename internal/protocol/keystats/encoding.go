@@ -53,7 +53,7 @@ func (r *Request) Encode() []byte {
 // Decode parses and validates a request body. It does not retain body.
 func (r *Request) Decode(body []byte) error {
 	if len(body) > maxRequestBytes || json.Unmarshal(body, r) != nil || r.Slot >= Slots || len(r.Rules) > maxRules {
-		return wire.NewError(wire.InvalidArgument, "the body is not a valid request for a memory scan")
+		return wire.NewError(wire.InvalidArgument, "invalid request body for a memory scan")
 	}
 	notASCII := func(c rune) bool { return c > unicode.MaxASCII }
 	if len(r.Separators) > maxSeparators || strings.ContainsFunc(r.Separators, notASCII) {

@@ -29,10 +29,10 @@ func TestTally_FindsHeavyPrefixesAmongManyLightOnes(t *testing.T) {
 		total.EachPrefix(depth, func(p Prefix) { found[string(p.Name)] = p })
 	}
 	if p := found["user:"]; p.Keys != 102_000 || p.AtLeast || p.Usage != total.Total() {
-		t.Errorf("user: has %+v, want exactly all 102,000 keys", p)
+		t.Errorf("prefix user: = %+v, want an exact count of all 102,000 keys", p)
 	}
 	if p := found["user:heavy:"]; p.Keys < 1900 || p.Keys > 2000 || !p.AtLeast {
-		t.Errorf("user:heavy: has %+v, want a close lower bound of 2,000 keys", p)
+		t.Errorf("prefix user:heavy: = %+v, want a lower bound close to 2,000 keys", p)
 	}
 }
 
@@ -42,10 +42,10 @@ func TestTally_StaysSmallWithLongNames(t *testing.T) {
 		add(tally, fmt.Sprintf("%076d::::%s", i, strings.Repeat("x", 2000)), 1<<30+i)
 	}
 	if size := len(tally.Append(nil)); size > 900<<10 {
-		t.Errorf("the encoding has %d bytes, want at most 900 KiB", size)
+		t.Errorf("encoded size = %d bytes, want at most 900 KiB", size)
 	}
 	if k := tally.Biggest[MaxBiggest-1]; k.Bytes != 1<<30+9900 || len(k.Name) != maxNameBytes {
-		t.Errorf("the last of the biggest keys is %+v, want number 9900 with a shortened name", k)
+		t.Errorf("last entry in Biggest = %+v, want key 9900 with a truncated name", k)
 	}
 }
 
@@ -70,7 +70,7 @@ func FuzzDecode(f *testing.F) {
 		tally.Reset()
 		if _, rest, err := DecodePage(body); err == nil && tally.Merge(rest) == nil {
 			if err := tally.Merge(tally.Append(nil)); err != nil {
-				t.Errorf("a decoded tally encodes as an invalid one: %v", err)
+				t.Errorf("Merge of a re-encoded tally failed: %v", err)
 			}
 		}
 	})

@@ -105,7 +105,7 @@ func checkSkip(t *testing.T, raw []byte) {
 	d := decoder{b: raw[1:]}
 	d.skip(shape)
 	if d.err != nil || len(d.b) > 0 {
-		t.Errorf("skipping the shape %q left %d bytes and the error %v, want neither", shape, len(d.b), d.err)
+		t.Errorf("skip(%q) left %d bytes with error %v, want 0 bytes and no error", shape, len(d.b), d.err)
 	}
 }
 
@@ -188,7 +188,7 @@ func openFile(t *testing.T, file []byte) *Reader {
 func checkNextEntry(t *testing.T, r *Reader, want fileEntry) {
 	t.Helper()
 	if !r.Next() {
-		t.Fatalf("the file ends before the key %s, with the error %v", want.key, r.Err())
+		t.Fatalf("Next() = false before key %s, with error %v; want true", want.key, r.Err())
 	}
 	if r.Database != want.database || string(r.Key) != want.key || r.ExpireAt != want.expireAt {
 		t.Errorf("got database %d, key %s and expiry %d, want %+v", r.Database, r.Key, r.ExpireAt, want)
@@ -228,7 +228,7 @@ func TestFile_IsReadAsItWasWritten(t *testing.T) {
 			mustRestore(t, Seal(bytes.Clone(r.Raw), timesVersion), formatValue(e.value))
 		}
 		if more := r.Next(); more || r.Err() != nil {
-			t.Errorf("after the last key, Next() = %v with the error %v, want a clean end", more, r.Err())
+			t.Errorf("after the last key, Next() = %v with error %v, want false and no error", more, r.Err())
 		}
 	})
 
@@ -239,14 +239,14 @@ func TestFile_IsReadAsItWasWritten(t *testing.T) {
 		r := openFile(t, written.Bytes())
 		checkNextEntry(t, r, hash)
 		if !r.Valkey || r.Raw[0] != codeHashValkey {
-			t.Errorf("got Valkey = %v and the type %d, want true and %d", r.Valkey, r.Raw[0], codeHashValkey)
+			t.Errorf("got Valkey = %v and type code %d, want true and %d", r.Valkey, r.Raw[0], codeHashValkey)
 		}
 	})
 
 	t.Run("truncated", func(t *testing.T) {
 		for size := range len(file) {
 			if readToEnd(file[:size]) == nil {
-				t.Errorf("%d of %d bytes were read without an error", size, len(file))
+				t.Errorf("reading the first %d of %d bytes succeeded, want an error", size, len(file))
 			}
 		}
 	})
@@ -256,7 +256,7 @@ func TestFile_IsReadAsItWasWritten(t *testing.T) {
 		damaged := bytes.Clone(file)
 		damaged[len(file)-endBytes-3] ^= 1 // in the last field of the hash
 		if readToEnd(damaged) == nil {
-			t.Error("a file with a flipped bit was read without an error")
+			t.Error("reading a file with a flipped bit succeeded, want an error")
 		}
 	})
 }

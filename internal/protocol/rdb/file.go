@@ -47,15 +47,15 @@ var ErrCutOff = errors.New("the file ends too early")
 
 // ErrCorrupt is returned for a file whose checksum does not match. Any key already read from the
 // file may be wrong.
-var ErrDamaged = errors.New("the checksum is wrong: the file is damaged")
+var ErrDamaged = errors.New("the checksum is wrong: the file is corrupt")
 
 // ErrNoChecksum is returned for a file that has a newer format version and no checksum.
-var ErrNoChecksum = errors.New("the file has a newer format than VegaDB knows, and no checksum: " +
+var ErrNoChecksum = errors.New("the file's format is newer than VegaDB supports, and it has no checksum: " +
 	"save it again with rdbchecksum yes")
 
 // ErrImporting is returned for a file that Valkey wrote while slots were being migrated to it.
-var ErrImporting = errors.New("the server was importing slots, " +
-	"so the file has only some of their keys: save again when the slots have moved")
+var ErrImporting = errors.New("the server was importing slots, so the file contains only some of their " +
+	"keys: save again after the migration has finished")
 
 // A Reader reads a snapshot file one key at a time. It finds the extent of each value without
 // decoding it; call Value to decode.
@@ -131,7 +131,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 		// The file contains commands, or is the manifest of an append-only directory.
 		return nil, ErrAppendOnly
 	case (!redis && !valkey) || err != nil:
-		return nil, fmt.Errorf("not a snapshot file of Redis or Valkey: it begins with %q", head)
+		return nil, fmt.Errorf("not a snapshot file from Redis or Valkey: it begins with %q", head)
 	}
 	r.Version = version
 	r.Valkey = valkey

@@ -56,7 +56,7 @@ var dialects = []struct{ name, file, want string }{
 	{"array", "REDIS0014\x1c\x01a\x02\x01\x01" + "\x00\x03\x01q" + "\x01\x01abcdefgh" + lastKey,
 		`at byte 9: key "a": the value is an array of Redis 8.8, a type that VegaDB does not have; 0/z`},
 	{"zipmap", "REDIS0003\x09\x01h\x07\x01\x01f\x01\x00v\xff\xff", "0/h"},
-	{"zipmap without its end", "REDIS0003\x09\x01h\x06\x01\x01f\x01\x00v\xff", `at byte 9: key "h": the value is damaged`},
+	{"unterminated zipmap", "REDIS0003\x09\x01h\x06\x01\x01f\x01\x00v\xff", `at byte 9: key "h": the value is corrupt`},
 	{"243 of Redis", "REDIS0013\xf3\x01name" + allItems + lastKey, "0/z; metadata that modules have added to keys"},
 	{"243 of Valkey", "VALKEY080\xf3", "at byte 9: the server was importing slots"},
 	{"244", "REDIS0012\xf4\x05\x01\x00" + lastKey, "0/z"},
@@ -69,7 +69,7 @@ var dialects = []struct{ name, file, want string }{
 	{"newest known Valkey", summed("VALKEY080"), "0/z"},
 	{"newer Redis", summed("REDIS0015"), "0/z; the snapshot has version 15" + accepted},
 	{"newer Valkey", summed("VALKEY081"), "0/z; the snapshot has version 81" + accepted},
-	{"newer and damaged", "REDIS0016" + summed("REDIS0015")[9:], "0/z; at byte 23: the checksum is wrong"},
+	{"newer and corrupt", "REDIS0016" + summed("REDIS0015")[9:], "0/z; at byte 23: the checksum is wrong"},
 	{"newer without a checksum", "REDIS0015" + lastKey, "0/z; at byte 23: " + ErrNoChecksum.Error()},
 	{"newer with an unknown type", summed("REDIS0017\x21\x01k"), `at byte 9: key "k": record type 33`},
 	{"242 of Redis", "REDIS0015\xf2", "at byte 9: the snapshot has compact hashes"},
@@ -82,7 +82,7 @@ var dialects = []struct{ name, file, want string }{
 func TestFile_SignatureDecidesWhatANumberMeans(t *testing.T) {
 	for _, c := range dialects {
 		if got := describe(strings.NewReader(c.file)); !strings.HasPrefix(got, c.want) || strings.Count(got, ";") != strings.Count(c.want, ";") {
-			t.Errorf("%s: %s\nwant %s", c.name, got, c.want)
+			t.Errorf("%s: describe() = %s\nwant prefix %s", c.name, got, c.want)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func FuzzFile(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, file string) {
 		if whole, pieces := describe(strings.NewReader(file)), describe(iotest.OneByteReader(strings.NewReader(file))); whole != pieces {
-			t.Errorf("at once: %s\nbyte by byte: %s", whole, pieces)
+			t.Errorf("results differ:\nread whole: %s\nread byte by byte: %s", whole, pieces)
 		}
 	})
 }
@@ -107,7 +107,7 @@ func TestZipmap_HasLongValuesAndUnusedBytes(t *testing.T) {
 	want := &Value{Type: Hash, Elements: []Element{{Key: []byte("a"), Value: []byte("v")}, {Key: []byte("b"),
 		Value: []byte(long)}}}
 	if err != nil || !got.Equal(want) {
-		t.Errorf("the decoded value is %+v, %v, want %+v", got, err, want)
+		t.Errorf("Restore() = %+v, %v; want %+v", got, err, want)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestWriter_KeepsExpiriesOfFieldsWithinTheLimitOfRedis(t *testing.T) {
 		}
 		r, err := NewReader(&file)
 		if err != nil || !r.Next() || r.Soonest() != want {
-			t.Errorf("the field does not expire at %d: %v", want, err)
+			t.Errorf("reading the file back: want the field to expire at %d (NewReader error: %v)", want, err)
 		}
 	}
 }

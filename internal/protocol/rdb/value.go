@@ -105,7 +105,7 @@ const (
 
 var (
 	errShort = errors.New("the value ends too early")
-	errBad   = errors.New("the value is damaged")
+	errBad   = errors.New("the value is corrupt")
 )
 
 // UnsupportedError is returned for a value type or record type that VegaDB cannot read.

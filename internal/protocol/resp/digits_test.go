@@ -19,7 +19,7 @@ func TestDoubles_HaveTheDigitsOfRedis(t *testing.T) {
 	} {
 		v, _ := strconv.ParseFloat(text, 64)
 		if got := string(AppendDouble(nil, v)); got != want {
-			t.Errorf("%s is written as %s, want %s", text, got, want)
+			t.Errorf("AppendDouble(%s) = %s, want %s", text, got, want)
 		}
 	}
 }
@@ -32,7 +32,7 @@ func TestDoubles_CanBeReadBack(t *testing.T) {
 		}
 		text := AppendDouble(nil, v)
 		if got, ok := ParseDouble(text); !ok || got != v {
-			t.Fatalf("%v is written as %s, which is %v", v, text, got)
+			t.Fatalf("ParseDouble(%q) = %v, %v, want %v, true", text, got, ok, v)
 		}
 	})
 }

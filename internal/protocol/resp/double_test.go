@@ -16,7 +16,7 @@ func TestParseDouble_TakesWhatRedisTakes(t *testing.T) {
 	}
 	for _, text := range []string{"", " 1", "1 ", "abc", ".", "-", "1e", "0x", "0x_1", "1_0", "nan", "-nan", "infinit", "1e400", "-1e400", "1e-400", "1\x00"} {
 		if got, ok := ParseDouble([]byte(text)); ok {
-			t.Errorf("%q was read as %v", text, got)
+			t.Errorf("ParseDouble(%q) = %v, true, want the input to be rejected", text, got)
 		}
 	}
 }

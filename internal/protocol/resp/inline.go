@@ -53,8 +53,8 @@ func foreign(buf []byte) error {
 	const node = "VNODE" // start of a node's hello (see package transport), followed by a version
 	switch {
 	case len(buf) > len(node) && string(buf[:len(node)]) == node && buf[len(node)] < '\t':
-		return protocolError("this port is for clients, and a node has come: " +
-			"--join and --advertise-peer-addr want peer ports (8344 by default)")
+		return protocolError("this port is for clients, but a node has connected: --join and " +
+			"--advertise-peer-addr need peer ports (8344 by default)")
 	case len(buf) > 2 && buf[0] == 0x16 && buf[1] == 3 && buf[2] <= 4: // TLS handshake record
 		return protocolError("this port does not speak TLS")
 	}

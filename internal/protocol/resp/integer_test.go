@@ -23,7 +23,7 @@ func TestParseInt_TakesOneSpellingOnly(t *testing.T) {
 		"99999999999999999999", "-99999999999999999999", "100000000000000000000000",
 	} {
 		if got, ok := ParseInt([]byte(text)); ok {
-			t.Errorf("%q was read as %d", text, got)
+			t.Errorf("ParseInt(%q) = %d, true, want the input to be rejected", text, got)
 		}
 	}
 }
@@ -41,7 +41,7 @@ func TestParseInt_AgreesWithItsDefinition(t *testing.T) {
 		wantOK := err == nil && strconv.FormatInt(want, 10) == text
 		got, ok := ParseInt([]byte(text))
 		if ok != wantOK || (ok && got != want) {
-			t.Fatalf("%q: %d, %v; want %d, %v", text, got, ok, want, wantOK)
+			t.Fatalf("ParseInt(%q) = %d, %v, want %d, %v", text, got, ok, want, wantOK)
 		}
 	})
 }

@@ -47,11 +47,11 @@ func outcome(limits Limits, input []byte, ends ...int) string {
 	}
 	if len(unread) > 0 {
 		if !p.Pending() {
-			return "bytes are left and the parser does not know\n"
+			return "unread bytes remain, but Pending is false\n"
 		}
 		out.WriteString("more\n")
 	} else if p.Pending() {
-		return "the parser waits for the rest of nothing\n"
+		return "no unread bytes remain, but Pending is true\n"
 	}
 	return out.String()
 }
@@ -94,11 +94,12 @@ func TestParser_RequestsAreReadAsDocumented(t *testing.T) {
 			want := outcome(limits, input)
 			for i := 1; i < len(input); i++ {
 				if got := outcome(limits, input, i); got != want {
-					d.Fatalf(t, "%q split at %d: %s, whole: %s", input, i, got, want)
+					d.Fatalf(t, "parsing %q split at offset %d = %s, want %s as for the unsplit input",
+						input, i, got, want)
 				}
 			}
 			if got := outcome(limits, input, everyByte(len(input))...); got != want {
-				d.Fatalf(t, "%q byte by byte: %s, whole: %s", input, got, want)
+				d.Fatalf(t, "parsing %q one byte at a time = %s, want %s as for the unsplit input", input, got, want)
 			}
 			out.WriteString(strings.ReplaceAll(strings.TrimSuffix(want, "\n"), "\n", " ; ") + "\n")
 		}
@@ -147,7 +148,8 @@ func TestParser_OutcomeDoesNotDependOnPieces(t *testing.T) {
 		}
 		want := outcome(limits, bytes.Clone(input))
 		if got := outcome(limits, input, ends...); got != want {
-			t.Fatalf("%q in pieces %v:\n%swhole:\n%s", input, ends, got, want)
+			t.Fatalf("parsing %q split at offsets %v:\n%swant the result for the unsplit input:\n%s",
+				input, ends, got, want)
 		}
 	})
 }
@@ -163,12 +165,13 @@ func TestParser_ReadsAMillionPipelinedCommandsInOneWrite(t *testing.T) {
 		var err error
 		args, used, err = p.Next(input, args[:0])
 		if err != nil || used != len(one) || len(args) != 3 {
-			t.Fatalf("command %d: %d arguments in %d bytes, %v", i, len(args), used, err)
+			t.Fatalf("command %d: Next returned %d arguments, %d bytes and error %v, want 3 arguments and %d bytes",
+				i, len(args), used, err, len(one))
 		}
 		input = input[used:]
 	}
 	if len(input) != 0 {
-		t.Fatalf("%d bytes are left", len(input))
+		t.Fatalf("%d bytes remain after the last command, want 0", len(input))
 	}
 }
 
@@ -195,12 +198,13 @@ func TestParser_PiecesAreLookedAtOnce(t *testing.T) {
 		}
 		if n > 0 {
 			if len(got) != len(args) || n != len(input) {
-				t.Fatalf("%d arguments in %d bytes, want %d in %d", len(got), n, len(args), len(input))
+				t.Fatalf("Next returned %d arguments in %d bytes, want %d in %d", len(got), n, len(args), len(input))
 			}
 			return
 		}
 		if p.pos < end-64 {
-			t.Fatalf("of %d bytes only %d have been looked at", end, p.pos)
+			t.Fatalf("after receiving %d bytes, the parser has scanned only %d, want all but the "+
+				"last 64 at most", end, p.pos)
 		}
 	}
 }
@@ -251,7 +255,7 @@ func TestParser_NextDoesNotAllocate(t *testing.T) {
 		args, _, _ = p.Next(line, args[:0])
 	})
 	if allocs != 0 {
-		t.Fatalf("%v allocations", allocs)
+		t.Fatalf("Next made %v allocations per run, want 0", allocs)
 	}
 }
 
@@ -269,7 +273,7 @@ func TestParser_AnnouncedLengthsAllocateNothing(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		bytesAllocated := (after.TotalAlloc - before.TotalAlloc) / runs
 		if bytesAllocated > 1024 {
-			t.Errorf("%q made the parser allocate %d bytes", input, bytesAllocated)
+			t.Errorf("parsing %q allocated %d bytes, want at most 1024", input, bytesAllocated)
 		}
 	}
 }
@@ -283,7 +287,7 @@ func TestParser_ForgetsALargeCommand(t *testing.T) {
 		t.Fatalf("Next consumed %d bytes with the error %v, want %d bytes", n, err, len(input))
 	}
 	if cap(p.complete) > maxKeptSpans {
-		t.Fatalf("room for %d arguments is kept", cap(p.complete))
+		t.Fatalf("the parser retains capacity for %d arguments, want at most %d", cap(p.complete), maxKeptSpans)
 	}
 }
 
@@ -298,7 +302,7 @@ func FuzzNext(f *testing.F) {
 		}
 		want := outcome(DefaultLimits(), bytes.Clone(input))
 		if got := outcome(DefaultLimits(), bytes.Clone(input), ends...); got != want {
-			t.Fatalf("in pieces of %d:\n%swhole:\n%s", piece, got, want)
+			t.Fatalf("parsing in chunks of %d bytes:\n%swant the result for the unsplit input:\n%s", piece, got, want)
 		}
 		checkAllocation(t, input)
 	})
@@ -323,7 +327,7 @@ func checkAllocation(t *testing.T, input []byte) {
 		rest = rest[n:]
 	}
 	if ceiling := 1024 + 2*24*len(input); taken > ceiling {
-		t.Fatalf("%d bytes of input took %d bytes of memory, ceiling %d", len(input), taken, ceiling)
+		t.Fatalf("parsing %d bytes of input used %d bytes of memory, want at most %d", len(input), taken, ceiling)
 	}
 }
 
@@ -369,13 +373,13 @@ func TestSkipper_EndsExactlyAfterTheCommandHoweverItIsDivided(t *testing.T) {
 			arrived = min(arrived+step, len(command+next))
 			n, ended, err := s.Skip([]byte((command + next)[consumed:arrived]))
 			if err != nil {
-				t.Fatalf("in pieces of %d bytes: %v", step, err)
+				t.Fatalf("Skip in chunks of %d bytes: %v", step, err)
 			}
 			consumed += n
 			done = ended
 		}
 		if !done || consumed != len(command) {
-			t.Errorf("in pieces of %d bytes: skipped %d bytes (complete: %v), want %d",
+			t.Errorf("Skip in chunks of %d bytes consumed %d bytes (complete: %v), want %d",
 				step, consumed, done, len(command))
 		}
 	}
@@ -383,7 +387,7 @@ func TestSkipper_EndsExactlyAfterTheCommandHoweverItIsDivided(t *testing.T) {
 		"*1\r\n:3\r\n", "*1\r\n$-1\r\n", "*1\r\n$x\r\n", "*1\r\n$9223372036854775807\r\n",
 	} {
 		if _, _, err := new(Skipper).Skip([]byte(invalid)); err == nil {
-			t.Errorf("Skip(%q) returns no error", invalid)
+			t.Errorf("Skip(%q) succeeded, want an error", invalid)
 		}
 	}
 }

@@ -134,7 +134,7 @@ func (rr *ReplyReader) readBulk(out *Reply) error {
 		left -= n
 	}
 	if end, err := rr.r.Peek(2); err != nil || string(end) != "\r\n" {
-		return fmt.Errorf("%w: a value does not end where it should", ErrMalformed)
+		return fmt.Errorf("%w: a bulk string is not terminated by CRLF", ErrMalformed)
 	}
 	_, err := rr.r.Discard(2)
 	return err

@@ -17,11 +17,11 @@ func TestCutValue_EndsAfterTheLastElement(t *testing.T) {
 	for _, reply := range wholeReplies {
 		value, rest, ok := CutValue([]byte(reply + "+next\r\n"))
 		if !ok || string(value) != reply || string(rest) != "+next\r\n" {
-			t.Errorf("%q: %q and %q, %v", reply, value, rest, ok)
+			t.Errorf("CutValue(%q + next reply) = %q, %q, %v, want the two replies and true", reply, value, rest, ok)
 		}
 		for n := range len(reply) {
 			if _, _, ok := CutValue([]byte(reply[:n])); ok {
-				t.Errorf("%q counts as a whole reply", reply[:n])
+				t.Errorf("CutValue(%q) succeeded, want the reply to be incomplete", reply[:n])
 			}
 		}
 	}
@@ -31,11 +31,11 @@ func TestCutReply_DoesNotAllocate(t *testing.T) {
 	b := []byte("$5\r\nhello\r\n")
 	allocations := testing.AllocsPerRun(10, func() {
 		if r, _, _ := CutReply(b); string(r.Bulk) != "hello" {
-			t.Errorf("got %q", r.Bulk)
+			t.Errorf(`CutReply returned the bulk string %q, want "hello"`, r.Bulk)
 		}
 	})
 	if allocations > 0 {
-		t.Errorf("%v allocations", allocations)
+		t.Errorf("CutReply made %v allocations per run, want 0", allocations)
 	}
 }
 
@@ -55,7 +55,7 @@ func TestReplyReader_RefusesMalformedAndLargeReplies(t *testing.T) {
 		rr := NewReplyReader(strings.NewReader(in))
 		rr.SetBudget(1000)
 		if _, err := rr.ReadValue(); !errors.Is(err, want) {
-			t.Errorf("%.20q: %v, want %v", in, err, want)
+			t.Errorf("ReadValue(%.20q) returned error %v, want %v", in, err, want)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func FuzzReply_StreamAndSliceAgree(f *testing.F) {
 		value, _, ok := CutValue(data)
 		raw, err := NewReplyReader(bytes.NewReader(data)).ReadRaw()
 		if ok != (err == nil) || !bytes.Equal(value, raw) {
-			t.Errorf("slice: %q, %v; stream: %q, %v", value, ok, raw, err)
+			t.Errorf("CutValue = %q, %v, but ReadRaw = %q, %v; want them to agree", value, ok, raw, err)
 		}
 	})
 }

@@ -44,10 +44,12 @@ func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
 				want += string(plain.Buf)
 			}
 			if size != len(plain.Buf) || complete != (remaining == size) || string(w.Buf) != want {
-				t.Errorf("RESP%d, limit %d: counted %d of %d, complete: %v", proto, remaining, size, len(plain.Buf), complete)
+				t.Errorf("RESP%d, limit %d: EndLimit() = %d, %v with %d bytes buffered, want %d, %v with %d",
+					proto, remaining, size, complete, len(w.Buf), len(plain.Buf), remaining == size, len(want))
 			}
 			if largest > remaining+100 {
-				t.Errorf("RESP%d, limit %d: the buffer had %d bytes", proto, remaining, largest)
+				t.Errorf("RESP%d, limit %d: the buffer grew to %d bytes, want at most 100 above the limit",
+					proto, remaining, largest)
 			}
 		}
 	}
@@ -59,9 +61,11 @@ func TestLimit_AsksTheAccountBeforeItAllocates(t *testing.T) {
 	w.BeginLimit(&Limit{Bytes: 1 << 30, Account: account})
 	writeSample(&w, 1000)
 	if account.held < cap(w.Buf) {
-		t.Errorf("the account holds %d bytes for a buffer of %d", account.held, cap(w.Buf))
+		t.Errorf("the account was charged %d bytes, want at least the buffer's capacity of %d",
+			account.held, cap(w.Buf))
 	}
 	if _, complete := w.EndLimit(); complete || account.held != 0 {
-		t.Errorf("complete: %v; the account still holds %d bytes", complete, account.held)
+		t.Errorf("after EndLimit, complete = %v and the account holds %d bytes, want false and 0",
+			complete, account.held)
 	}
 }

@@ -46,12 +46,12 @@ func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 		{"verbatim", func(w *Writer) { w.Verbatim("txt", "hi") }, "$2\r\nhi\r\n", "=6\r\ntxt:hi\r\n"},
 		{"error", func(w *Writer) { w.Error(&Error{"WRONGTYPE", "no"}) }, "-WRONGTYPE no\r\n", "-WRONGTYPE no\r\n"},
 		{"errorf", func(w *Writer) { w.Errorf("ERR", "%d of %s", 1, "x") }, "-ERR 1 of x\r\n", "-ERR 1 of x\r\n"},
-		{"error with line ends", func(w *Writer) { w.Error(&Error{"E\n", "a\r\n+OK\r\nb"}) }, "-E  a  +OK  b\r\n", "-E  a  +OK  b\r\n"},
+		{"error with line breaks", func(w *Writer) { w.Error(&Error{"E\n", "a\r\n+OK\r\nb"}) }, "-E  a  +OK  b\r\n", "-E  a  +OK  b\r\n"},
 	} {
 		for proto, want := range map[int]string{2: c.two, 3: c.three} {
 			w := Writer{Proto: proto}
 			if c.write(&w); string(w.Buf) != want {
-				t.Errorf("%s in RESP%d: %q, want %q", c.name, proto, w.Buf, want)
+				t.Errorf("%s in RESP%d: wrote %q, want %q", c.name, proto, w.Buf, want)
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func TestWriter_DoesNotAllocate(t *testing.T) {
 		w.Error(fault)
 	})
 	if allocs != 0 {
-		t.Fatalf("%v allocations", allocs)
+		t.Fatalf("Writer made %v allocations per run, want 0", allocs)
 	}
 }
 

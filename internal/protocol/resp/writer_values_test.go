@@ -15,7 +15,7 @@ func TestWriter_PairsWritesEachTypeOfValue(t *testing.T) {
 			time.Second, nil,
 		)
 		if string(w.Buf) != want {
-			t.Errorf("RESP%d: %q, want %q", proto, w.Buf, want)
+			t.Errorf("Pairs in RESP%d wrote %q, want %q", proto, w.Buf, want)
 		}
 	}
 }
@@ -25,7 +25,7 @@ func TestWriter_ListWritesASetAsTheProtocolHasIt(t *testing.T) {
 		w := Writer{Proto: proto}
 		w.List(Set{"a"})
 		if string(w.Buf) != want {
-			t.Errorf("RESP%d: %q, want %q", proto, w.Buf, want)
+			t.Errorf("List in RESP%d wrote %q, want %q", proto, w.Buf, want)
 		}
 	}
 }

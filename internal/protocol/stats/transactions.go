@@ -4,18 +4,18 @@ package stats
 // node or summed over a cluster. The coordinator commits cross-partition writes in groups, which
 // are called transaction batches.
 type TransactionCounts struct {
-	Within   uint64 `json:"writes_within" metric:"cluster_writes_total partitions=one" help:"Writes that this node has led or coordinated, by their partitions."`
+	Within   uint64 `json:"writes_within" metric:"cluster_writes_total partitions=one" help:"Number of writes that this node led or coordinated, by whether they involved one partition or several."`
 	Across   uint64 `json:"writes_across" metric:"cluster_writes_total partitions=several"`
-	Attempts uint64 `json:"attempts" metric:"transaction_attempts_total" help:"Writes in batches across partitions; a write in an aborted batch is tried again."`
+	Attempts uint64 `json:"attempts" metric:"transaction_attempts_total" help:"Number of attempts to commit a write in a cross-partition transaction batch. If a batch is aborted, its writes are retried and counted again."`
 	// Committed, Aborted and Unknown count transaction batches by outcome. Recovered counts the
 	// batches that earlier coordinators left pending, once for each partition involved.
-	Committed uint64 `json:"committed" metric:"transaction_batches_total outcome=committed" help:"Batches of writes across partitions that this node has coordinated."`
+	Committed uint64 `json:"committed" metric:"transaction_batches_total outcome=committed" help:"Number of cross-partition transaction batches coordinated by this node, by outcome."`
 	Aborted   uint64 `json:"aborted" metric:"transaction_batches_total outcome=aborted"`
 	Unknown   uint64 `json:"unknown" metric:"transaction_batches_total outcome=unknown"`
-	Recovered uint64 `json:"recovered" metric:"transaction_recoveries_total" help:"Pending batches of earlier coordinators that this node has ended, once for each partition."`
+	Recovered uint64 `json:"recovered" metric:"transaction_recoveries_total" help:"Number of transaction batches that an earlier coordinator left pending and that this node resolved, counted once per partition."`
 	// Locks is the number of times that a transaction batch finished in a replica and released its
 	// locks. LockedMicros is the total time for which those batches were pending.
-	Locks        uint64 `json:"locks" metric:"transaction_locks_total" help:"Times that a batch has locked and unlocked keys in a replica here."`
+	Locks        uint64 `json:"locks" metric:"transaction_locks_total" help:"Number of times that a transaction batch locked and then unlocked keys in a replica on this node."`
 	LockedMicros uint64 `json:"locked_us"`
 }
 

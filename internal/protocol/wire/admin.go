@@ -124,13 +124,15 @@ type AdminRequest struct {
 
 // Errors returned for an invalid ADMIN request body.
 var (
-	ErrAdminTooLarge  = &Error{TooLarge, "the body of ADMIN is longer than the limit"}
-	ErrAdminRequest   = &Error{InvalidArgument, "the body of ADMIN is not one JSON object with the documented fields"}
+	ErrAdminTooLarge = &Error{TooLarge, "ADMIN request body exceeds the size limit"}
+	ErrAdminRequest  = &Error{InvalidArgument, "ADMIN request body must be a single JSON object with only " +
+		"the documented fields"}
 	ErrAdminOp        = &Error{Unsupported, "unknown administrative operation"}
-	ErrAdminNode      = &Error{InvalidArgument, "the field node must be a node's id of 32 hexadecimal digits"}
-	ErrAdminPartition = &Error{InvalidArgument, "the field partition must be a partition's number"}
-	ErrAdminKey       = &Error{InvalidArgument, "the field value needs the field key"}
-	ErrAdminExtra     = &Error{InvalidArgument, "a field does not belong to this administrative operation"}
+	ErrAdminNode      = &Error{InvalidArgument, "the node field must be a node ID of 32 hexadecimal digits"}
+	ErrAdminPartition = &Error{InvalidArgument, "the partition field must be a valid partition number"}
+	ErrAdminKey       = &Error{InvalidArgument, "the value field requires the key field"}
+	ErrAdminExtra     = &Error{InvalidArgument, "the request has a field that does not apply to this " +
+		"administrative operation"}
 )
 
 // UsersMark returns a fingerprint of a cluster's users document.

@@ -56,7 +56,7 @@ func TestAdminRequests_HaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
 		var r AdminRequest
 		err := r.Decode([]byte(c.body))
 		if (c.want == nil) != (err == nil) || (c.want != nil && err != error(c.want)) {
-			t.Errorf("%.80s: %v, want %v", c.body, err, c.want)
+			t.Errorf("Decode(%.80s) = %v, want %v", c.body, err, c.want)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func TestAdminRequests_DecodeToWhatWasEncoded(t *testing.T) {
 		}
 		var back AdminRequest
 		if err := back.Decode(r.Append(nil)); err != nil || !reflect.DeepEqual(r, back) {
-			t.Fatalf("%+v became %+v: %v", r, back, err)
+			t.Fatalf("round trip = %+v, %v, want %+v", back, err, r)
 		}
 	})
 }
@@ -100,7 +100,7 @@ func TestStatus_SurvivesJSON(t *testing.T) {
 	}
 	var back ClusterStatus
 	if err := json.Unmarshal(text, &back); err != nil || !reflect.DeepEqual(s, back) {
-		t.Fatalf("%+v became %+v: %v", s, back, err)
+		t.Fatalf("JSON round trip = %+v, %v, want %+v", back, err, s)
 	}
 }
 
@@ -116,7 +116,7 @@ func FuzzAdminRequest(f *testing.F) {
 			}
 			var again AdminRequest
 			if err := again.Decode(r.Append(nil)); err != nil || !reflect.DeepEqual(r, again) {
-				t.Fatalf("%+v became %+v: %v", r, again, err)
+				t.Fatalf("round trip = %+v, %v, want %+v", again, err, r)
 			}
 		})
 	})

@@ -11,6 +11,6 @@ func TestAdminReplyWithoutKeys_KeepsAllButThePatterns(t *testing.T) {
 	got, err := AdminReplyWithoutKeys([]byte(`{"op":"status"}`), []byte(reply))
 	if text := string(got); err != nil || strings.Contains(text, "salary") ||
 		!strings.Contains(text, `"epoch":7`) || !strings.Contains(text, `{"request":"MSET","writes":3}`) {
-		t.Errorf("the JSON is %s, %v, want the epoch and a summary of MSET, but no key names", got, err)
+		t.Errorf("AdminReplyWithoutKeys = %s, %v, want the epoch and the MSET summary, but no key patterns", got, err)
 	}
 }

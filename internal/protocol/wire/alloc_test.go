@@ -86,10 +86,10 @@ func TestHotPath_AllocatesNothing(t *testing.T) {
 	lim := DefaultLimits()
 	buf := make([]byte, 0, 1024)
 	if hotPath(buf, &lim) < 0 {
-		t.Fatal("the messages do not decode")
+		t.Fatal("hotPath failed to decode the messages that it encoded")
 	}
 	if n := testing.AllocsPerRun(100, func() { hotPath(buf, &lim) }); n != 0 {
-		t.Fatalf("%v allocations per run", n)
+		t.Fatalf("hotPath made %v allocations per run, want 0", n)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestDecode_RefusingAllocatesNothing(t *testing.T) {
 		}
 	})
 	if n != 0 {
-		t.Fatalf("%v allocations per run", n)
+		t.Fatalf("rejecting an invalid PUT made %v allocations per run, want 0", n)
 	}
 }
 
@@ -118,7 +118,7 @@ func BenchmarkGetRequest(b *testing.B) {
 		frame, _, _ := ParseFrame(buf, lim.MaxFrame)
 		var got Request
 		if got.Decode(frame) != nil || CheckKey(got.Body, &lim) != nil {
-			b.Fatal("does not decode")
+			b.Fatal("failed to decode the GET request")
 		}
 	}
 }
@@ -133,7 +133,7 @@ func BenchmarkGetReply(b *testing.B) {
 		frame, _, _ := ParseFrame(buf, lim.MaxFrame)
 		var got Response
 		if got.Decode(frame) != nil {
-			b.Fatal("does not decode")
+			b.Fatal("failed to decode the GET reply")
 		}
 	}
 }
@@ -152,7 +152,7 @@ func BenchmarkPutRequest(b *testing.B) {
 		var got Request
 		var p PutBody
 		if got.Decode(frame) != nil || p.Decode(0, got.Body, &lim) != nil {
-			b.Fatal("does not decode")
+			b.Fatal("failed to decode the PUT request")
 		}
 	}
 }

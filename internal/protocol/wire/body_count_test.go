@@ -24,7 +24,7 @@ func FuzzDecodeCount(f *testing.F) {
 			again = append(again, byte(db))
 		}
 		if !bytes.Equal(again, body) {
-			t.Errorf("%x is encoded as %x", body, again)
+			t.Errorf("re-encoded COUNT body = %x, want %x", again, body)
 		}
 	})
 }

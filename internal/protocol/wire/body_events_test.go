@@ -26,7 +26,7 @@ func FuzzEvents(f *testing.F) {
 			again = AppendEvent(again, &events.List[i])
 		}
 		if !bytes.Equal(again, body) {
-			t.Errorf("%q was decoded to %+v", body, events)
+			t.Errorf("re-encoding %+v = %q, want %q", events, again, body)
 		}
 	})
 }

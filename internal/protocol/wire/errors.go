@@ -25,10 +25,10 @@ func Errorf(status Status, format string, args ...any) *Error {
 // Framing errors. After one of these, the start of the next frame cannot be determined, so the
 // server sends a reply with request ID 0 and closes the connection.
 var (
-	ErrFrameTooLarge = &Error{TooLarge, "frame is longer than the connection's limit"}
+	ErrFrameTooLarge = &Error{TooLarge, "frame exceeds the connection's size limit"}
 	ErrFrameTooShort = &Error{ProtocolError, "frame is shorter than its header"}
 	ErrMagic         = &Error{ProtocolError, "connection does not start with the magic bytes"}
-	ErrHelloTooLarge = &Error{ProtocolError, "handshake is longer than allowed"}
+	ErrHelloTooLarge = &Error{ProtocolError, "handshake exceeds the size limit"}
 	ErrHello         = &Error{ProtocolError, "handshake is malformed"}
 )
 
@@ -40,20 +40,20 @@ var (
 	ErrUnknownOpFlag  = &Error{Unsupported, "unknown flag for this operation"}
 	ErrTruncated      = &Error{InvalidArgument, "body is too short"}
 	ErrTrailing       = &Error{InvalidArgument, "body has extra bytes at the end"}
-	ErrNoDatabase     = &Error{InvalidArgument, "there is no database with this number"}
-	ErrKeyTooLarge    = &Error{TooLarge, "key is longer than the limit"}
-	ErrValueTooLarge  = &Error{TooLarge, "value is longer than the limit"}
-	ErrBatchTooLarge  = &Error{TooLarge, "batch has more items than the limit"}
-	ErrConflict       = &Error{InvalidArgument, "options contradict each other"}
-	ErrNeedsExpiry    = &Error{InvalidArgument, "exactly one of TTL and expire-at is needed"}
+	ErrNoDatabase     = &Error{InvalidArgument, "database number is out of range"}
+	ErrKeyTooLarge    = &Error{TooLarge, "key exceeds the size limit"}
+	ErrValueTooLarge  = &Error{TooLarge, "value exceeds the size limit"}
+	ErrBatchTooLarge  = &Error{TooLarge, "batch has too many items"}
+	ErrConflict       = &Error{InvalidArgument, "request has conflicting options"}
+	ErrNeedsExpiry    = &Error{InvalidArgument, "exactly one of TTL and expire-at is required"}
 	ErrNotAWrite      = &Error{InvalidArgument, "operation cannot be part of a write batch"}
 	ErrUnknownLevel   = &Error{InvalidArgument, "unknown consistency, acks or durability level"}
 	ErrBadExpiry      = &Error{InvalidArgument, "expiry is zero or too far in the future"}
 	ErrBadTopology    = &Error{InvalidArgument, "topology refers to a node that it does not list"}
-	ErrNoCommand      = &Error{InvalidArgument, "command has no arguments, or too many"}
-	ErrBackup         = &Error{InvalidArgument, "partition, token and offset of a backup contradict each other"}
-	ErrRESPVersion    = &Error{InvalidArgument, "RESP version is neither 2 nor 3"}
-	ErrTopologyLimits = &Error{TooLarge, "topology is larger than the limit"}
+	ErrNoCommand      = &Error{InvalidArgument, "command is empty or has too many arguments"}
+	ErrBackup         = &Error{InvalidArgument, "invalid combination of backup partition, token and offset"}
+	ErrRESPVersion    = &Error{InvalidArgument, "RESP version must be 2 or 3"}
+	ErrTopologyLimits = &Error{TooLarge, "topology has too many partitions"}
 )
 
 // StatusOf returns the status that err carries. It returns OK if err is nil, and Internal if err

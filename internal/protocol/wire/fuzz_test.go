@@ -36,7 +36,7 @@ func within(t *testing.T, ceiling uint64, fn func()) {
 	fn()
 	runtime.ReadMemStats(&after)
 	if got := after.TotalAlloc - before.TotalAlloc; got > ceiling {
-		t.Fatalf("allocated %d bytes, the ceiling is %d", got, ceiling)
+		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
 	}
 }
 
@@ -52,15 +52,16 @@ func FuzzParseFrame(f *testing.F) {
 			switch {
 			case err != nil:
 				if n != 0 || frame != nil {
-					t.Fatal("an error with a frame")
+					t.Fatalf("ParseFrame = %x, %d, %v, want no frame with an error", frame, n, err)
 				}
 			case n == 0:
 				if want := FrameSize(data); want != 0 && want <= uint64(len(data)) {
-					t.Fatalf("asks for more, but the %d bytes of the frame are there", want)
+					t.Fatalf("ParseFrame reported an incomplete frame, but all %d bytes are present", want)
 				}
 			default:
 				if n != len(frame)+lengthSize || n > len(data) || len(frame) > limit || len(frame) < HeaderSize {
-					t.Fatalf("frame of %d bytes takes %d of %d", len(frame), n, len(data))
+					t.Fatalf("ParseFrame returned a %d-byte frame and consumed %d of %d bytes, want "+
+						"consistent sizes within the limits", len(frame), n, len(data))
 				}
 			}
 		})
@@ -115,7 +116,7 @@ func walkRequest(frame []byte, lim *Limits) (seen int, err error) {
 			return 0, err
 		}
 		if again := AppendPublish(nil, p.Channel, p.Message); !bytes.Equal(again, r.Body) {
-			return 0, fmt.Errorf("PUBLISH encodes again as %x, not %x", again, r.Body)
+			return 0, fmt.Errorf("re-encoded PUBLISH body = %x, want %x", again, r.Body)
 		}
 		return 1, nil
 	case OpCommand:
@@ -167,11 +168,11 @@ func FuzzRequest(f *testing.F) {
 			}
 			seen, err := walkRequest(frame, &lim)
 			if seen > len(data) {
-				t.Fatalf("%d items in %d bytes", seen, len(data))
+				t.Fatalf("decoded %d items from %d bytes, want at most one item per byte", seen, len(data))
 			}
 			if err != nil {
 				if s := StatusOf(err); s == OK || s == Internal {
-					t.Fatalf("refused with %v: %v", s, err)
+					t.Fatalf("decoding failed with status %v (%v), want a specific error status", s, err)
 				}
 				return
 			}
@@ -179,10 +180,10 @@ func FuzzRequest(f *testing.F) {
 			var r Request
 			r.Decode(frame)
 			if key := KeyOf(r.Op, r.OpFlags, r.Body); len(key) > len(r.Body) {
-				t.Fatalf("key of %d bytes in %d", len(key), len(r.Body))
+				t.Fatalf("KeyOf returned a %d-byte key, want no more than the %d-byte body", len(key), len(r.Body))
 			}
 			if again := r.Append(nil); string(again) != string(data[:n]) {
-				t.Fatalf("encodes to %x, was %x", again, data[:n])
+				t.Fatalf("re-encoded request = %x, want %x", again, data[:n])
 			}
 		})
 	})
@@ -203,11 +204,11 @@ func FuzzResponse(f *testing.F) {
 				return
 			}
 			if again := r.Append(nil); r.Kind == KindReply && r.Flags&ReplyReceipt == 0 && string(again) != string(data[:n]) {
-				t.Fatalf("encodes to %x, was %x", again, data[:n])
+				t.Fatalf("re-encoded reply = %x, want %x", again, data[:n])
 			}
 			var piece BackupPiece
 			if piece.Decode(r.Body) == nil && string(append(piece.AppendHeader(nil), piece.Data...)) != string(r.Body) {
-				t.Fatalf("a piece comes back otherwise: %+v", piece)
+				t.Fatalf("BackupPiece %+v does not re-encode to the original body %x", piece, r.Body)
 			}
 			var items ItemResults
 			if items.Decode(r.Body) == nil {
@@ -248,7 +249,7 @@ func FuzzTopology(f *testing.F) {
 			}
 			var again Topology
 			if err := again.Decode(got.Append(nil)); err != nil || !reflect.DeepEqual(again, got) {
-				t.Fatalf("%+v comes back as %+v (%v)", got, again, err)
+				t.Fatalf("Topology round trip = %+v, %v, want %+v", again, err, got)
 			}
 		})
 	})
@@ -263,14 +264,14 @@ func FuzzHello(f *testing.F) {
 				return
 			}
 			if n > HelloPreamble+MaxHello {
-				t.Fatalf("hello of %d bytes", n)
+				t.Fatalf("ParseHello consumed %d bytes, want at most %d", n, HelloPreamble+MaxHello)
 			}
 			var c ClientHello
 			if c.Decode(payload) == nil {
 				var again ClientHello
 				p, _, err := ParseHello(c.Append(nil))
 				if err != nil || again.Decode(p) != nil || again != c {
-					t.Fatalf("%+v comes back as %+v (%v)", c, again, err)
+					t.Fatalf("ClientHello round trip = %+v, %v, want %+v", again, err, c)
 				}
 			}
 			var s ServerHello
@@ -278,7 +279,7 @@ func FuzzHello(f *testing.F) {
 				var again ServerHello
 				p, _, err := ParseHello(s.Append(nil))
 				if err != nil || again.Decode(p) != nil || again != s {
-					t.Fatalf("%+v comes back as %+v (%v)", s, again, err)
+					t.Fatalf("ServerHello round trip = %+v, %v, want %+v", again, err, s)
 				}
 			}
 		})

@@ -84,42 +84,62 @@ type StatusInfo struct {
 // statusTable describes every status, in ascending order.
 var statusTable = [...]StatusInfo{
 	{OK, "OK", RetryNone, "OK", "Done."},
-	{NotFound, "NOT_FOUND", RetryNone, "ERR", "No entry has this key (or it has expired). Nothing was changed."},
-	{AlreadyExists, "ALREADY_EXISTS", RetryNone, "ERR", "The request has the option if-absent, but the key exists. Nothing was changed."},
-	{ConditionFailed, "CONDITION_FAILED", RetryNone, "ERR", "Another condition of the request does not hold, for example the condition of EXPIRE on the current expiry, or PERSIST on a key without expiry. Nothing was changed."},
-	{VersionMismatch, "VERSION_MISMATCH", RetryNone, "ERR", "The request has the option if-version, but the entry has another version. The reply contains the current version, or 0 if there is no entry. Nothing was changed."},
+	{NotFound, "NOT_FOUND", RetryNone, "ERR", "The key does not exist or has expired. Nothing was changed."},
+	{AlreadyExists, "ALREADY_EXISTS", RetryNone, "ERR", "The request has the if-absent option, but the key " +
+		"already exists. Nothing was changed."},
+	{ConditionFailed, "CONDITION_FAILED", RetryNone, "ERR", "A condition in the request was not met. For " +
+		"example, an EXPIRE condition did not match the current expiry, or PERSIST found no expiry to " +
+		"remove. Nothing was changed."},
+	{VersionMismatch, "VERSION_MISMATCH", RetryNone, "ERR", "The request has the if-version option, but " +
+		"the entry has a different version. The reply contains the current version, or 0 if the entry does " +
+		"not exist. Nothing was changed."},
 
 	{InvalidArgument, "INVALID_ARGUMENT", RetryNone, "ERR", "The options of the request contradict each other, or a value is out of range."},
 	{WrongType, "WRONG_TYPE", RetryNone, "WRONGTYPE", "The operation does not support the type of this value."},
 	{NotInteger, "NOT_INTEGER", RetryNone, "ERR", "The value is not a decimal 64-bit integer."},
-	{Overflow, "OVERFLOW", RetryNone, "ERR", "The result would not fit into 64 bits. Nothing was changed."},
-	{TooLarge, "TOO_LARGE", RetryNone, "ERR", "A key, a value, a batch or a frame is above the server's limit."},
-	{Unsupported, "UNSUPPORTED", RetryNone, "ERR", "The server does not know this operation or option, or its configuration disables it."},
+	{Overflow, "OVERFLOW", RetryNone, "ERR", "The result would not fit in 64 bits. Nothing was changed."},
+	{TooLarge, "TOO_LARGE", RetryNone, "ERR", "A key, value, batch or frame exceeds the server's size limit."},
+	{Unsupported, "UNSUPPORTED", RetryNone, "ERR", "The server does not support this operation or option, " +
+		"or it is disabled in the server's configuration."},
 	{UnsupportedVersion, "UNSUPPORTED_VERSION", RetryNone, "ERR", "The client and the server have no protocol version in common."},
-	{ProtocolError, "PROTOCOL_ERROR", RetryNone, "ERR", "The received bytes are not valid in this protocol. The server closes the connection."},
-	{Compacted, "COMPACTED", RetryNone, "ERR", "The server no longer has all changes since the requested place. Read the keys again, and start a new watch."},
-	{OtherTimeline, "OTHER_TIMELINE", RetryNone, "ERR", "The requested place is not in this log: the data was set back to a copy, or has lost its last writes. Read the keys again, and start over."},
+	{ProtocolError, "PROTOCOL_ERROR", RetryNone, "ERR", "The server received data that violates the " +
+		"protocol, and is closing the connection."},
+	{Compacted, "COMPACTED", RetryNone, "ERR", "The server no longer has all of the changes since the " +
+		"requested position. Read the keys again and start a new watch."},
+	{OtherTimeline, "OTHER_TIMELINE", RetryNone, "ERR", "The requested position is not in this log, " +
+		"because the data was restored from a copy or its most recent writes were lost. Read the keys " +
+		"again and start over."},
 
-	{Unauthenticated, "UNAUTHENTICATED", RetryNone, "NOAUTH", "Wrong or missing credentials."},
-	{PermissionDenied, "PERMISSION_DENIED", RetryNone, "NOPERM", "The user has no right to run this operation, or no right to access this key."},
+	{Unauthenticated, "UNAUTHENTICATED", RetryNone, "NOAUTH", "The credentials are missing or incorrect."},
+	{PermissionDenied, "PERMISSION_DENIED", RetryNone, "NOPERM", "The user does not have permission to run " +
+		"this operation or to access this key."},
 
-	{Busy, "BUSY", RetrySafe, "BUSY", "A limit is reached for the moment. Nothing was executed. Try again after the time in the reply."},
-	{MemoryLimit, "MEMORY_LIMIT", RetrySafe, "OOM", "The memory limit is reached. Writes that need more memory are refused; reads and deletes still work."},
-	{NoSpace, "NO_SPACE", RetrySafe, "MISCONF", "The disk has no space for the log. Writes are refused; reads still work."},
+	{Busy, "BUSY", RetrySafe, "BUSY", "The server has temporarily reached a limit. Nothing was executed. " +
+		"Retry after the delay given in the reply."},
+	{MemoryLimit, "MEMORY_LIMIT", RetrySafe, "OOM", "The memory limit has been reached. Writes that need " +
+		"more memory are rejected, but reads and deletes still work."},
+	{NoSpace, "NO_SPACE", RetrySafe, "MISCONF", "There is no disk space left for the log. Writes are " +
+		"rejected, but reads still work."},
 	{Timeout, "TIMEOUT", RetrySafe, "ERR", "The request's deadline passed before it was executed. Nothing was done."},
 	{UnknownOutcome, "UNKNOWN_OUTCOME", RetryUnknown, "ERR", "The request may or may not have taken effect."},
-	{Unavailable, "UNAVAILABLE", RetrySafe, "CLUSTERDOWN", "The partition of this key is not available now. Nothing was executed."},
+	{Unavailable, "UNAVAILABLE", RetrySafe, "CLUSTERDOWN", "The key's partition is currently unavailable. " +
+		"Nothing was executed."},
 	{ShuttingDown, "SHUTTING_DOWN", RetrySafe, "ERR", "The server is shutting down. Nothing was executed."},
 	{Loading, "LOADING", RetrySafe, "LOADING", "The server is still loading its data. Nothing was executed."},
-	{Corrupt, "CORRUPT", RetryNone, "ERR", "Stored data failed its checksum. See the server's log for the file."},
-	{Internal, "INTERNAL", RetryUnknown, "ERR", "An internal error of the server. See the server's log for details."},
-	{ReadOnly, "READ_ONLY", RetryNone, "READONLY", "The cluster is a standby. Writes are refused; reads still work."},
+	{Corrupt, "CORRUPT", RetryNone, "ERR", "Stored data failed a checksum check. The server log names " +
+		"the affected file."},
+	{Internal, "INTERNAL", RetryUnknown, "ERR", "An internal server error occurred. See the server log for details."},
+	{ReadOnly, "READ_ONLY", RetryNone, "READONLY", "The cluster is a standby. Writes are rejected, but " +
+		"reads still work."},
 
 	{NotLeader, "NOT_LEADER", RetrySafe, "MOVED", "Another node is the leader of the key's partition. Nothing was executed. Fetch the topology and retry there."},
 	{WrongEpoch, "WRONG_EPOCH", RetrySafe, "TRYAGAIN", "The client used an outdated topology. Nothing was executed. Fetch the topology and retry."},
-	{SessionExpired, "SESSION_EXPIRED", RetryUnknown, "ERR", "The session has expired, so the server cannot know whether this request was already executed."},
-	{NeedsCoordinator, "NEEDS_COORDINATOR", RetryNone, "ERR", "The command needs keys of several partitions. Nothing was executed. Send it to the leader of partition 0, with the operation flag 32."},
-	{NoReplicas, "NO_REPLICAS", RetrySafe, "NOREPLICAS", "The cluster is still forming, or the partition has fewer voters than min-replicas. Writes are refused; reads still work."},
+	{SessionExpired, "SESSION_EXPIRED", RetryUnknown, "ERR", "The session has expired, so the server " +
+		"cannot determine whether this request was already executed."},
+	{NeedsCoordinator, "NEEDS_COORDINATOR", RetryNone, "ERR", "The command uses keys in several " +
+		"partitions. Nothing was executed. Send it to the leader of partition 0 with operation flag 32."},
+	{NoReplicas, "NO_REPLICAS", RetrySafe, "NOREPLICAS", "The cluster is still forming, or the partition " +
+		"has fewer voters than min-replicas. Writes are rejected, but reads still work."},
 }
 
 // Statuses returns a copy of the status table in ascending order.
@@ -134,7 +154,7 @@ func (s Status) Info() StatusInfo {
 		}
 	}
 	return StatusInfo{Status: s, Name: "STATUS_" + strconv.Itoa(int(s)), Retry: RetryUnknown, RESPCode: "ERR",
-		Description: "A status this program does not know."}
+		Description: "This version does not recognize the status."}
 }
 
 // Name returns the status's documented name, such as "NOT_FOUND".
@@ -157,8 +177,9 @@ const RemovedText = "this node was removed from its cluster: stop it; " +
 // FormingText returns the message that explains why a new cluster does not accept writes yet.
 // voters is the value of ClusterStatus.Forming.
 func FormingText(voters int) string {
-	return fmt.Sprintf("the new cluster takes no writes until %d of its nodes have joined and have replicas; "+
-		"if this lasts, check that each node can reach the advertised peer address of the others", voters)
+	return fmt.Sprintf("the new cluster does not accept writes until %d of its nodes have joined and have "+
+		"replicas; if this persists, check that every node can reach the other nodes' "+
+		"advertised peer addresses", voters)
 }
 
 const unknownWords = "may or may not have taken effect"

@@ -13,7 +13,7 @@ import (
 
 // update regenerates the encoded bytes of each test vector from its fields. Review the diff before
 // committing, because a published vector must never change.
-var update = flag.Bool("update", false, "rewrite the hex of testdata/*.json")
+var update = flag.Bool("update", false, "regenerate the hex fields in testdata/vectors.json")
 
 // vector is a test vector, which gives one message in both decoded and encoded form. Exactly one of
 // the four pointer fields is set. docs/protocol.md describes the JSON format.
@@ -121,7 +121,7 @@ func opByName(t *testing.T, name string) Op {
 			return op
 		}
 	}
-	t.Fatalf("no operation %q", name)
+	t.Fatalf("unknown operation %q in test vector", name)
 	return 0
 }
 
@@ -132,7 +132,7 @@ func statusByName(t *testing.T, name string) Status {
 			return s.Status
 		}
 	}
-	t.Fatalf("no status %q", name)
+	t.Fatalf("unknown status %q in test vector", name)
 	return 0
 }
 
@@ -465,7 +465,7 @@ func readVectors(t testing.TB, name string, into any) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		t.Fatalf("decoding the vector %s failed: %v", name, err)
+		t.Fatalf("decoding testdata/%s: %v", name, err)
 	}
 }
 
@@ -509,13 +509,13 @@ func (v *vector) check(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(encoded, want) {
-		t.Fatalf("fields encode to\n%x, the vector says\n%x", encoded, want)
+		t.Fatalf("encoded vector =\n%x\nwant\n%x", encoded, want)
 	}
 	got := v.decoded(t, want)
 	if !reflect.DeepEqual(got, *v) {
 		a, _ := json.Marshal(got)
 		b, _ := json.Marshal(v)
-		t.Fatalf("bytes decode to\n%s, the vector says\n%s", a, b)
+		t.Fatalf("decoded vector =\n%s\nwant\n%s", a, b)
 	}
 }
 
@@ -531,7 +531,7 @@ func (v *vector) decoded(t *testing.T, data []byte) (got vector) {
 		payload, n, err := ParseHello(data)
 		fail(err)
 		if n != len(data) {
-			t.Fatalf("hello takes %d of %d bytes", n, len(data))
+			t.Fatalf("ParseHello consumed %d bytes, want %d", n, len(data))
 		}
 		if v.ClientHello != nil {
 			got.ClientHello = new(ClientHello)
@@ -545,7 +545,7 @@ func (v *vector) decoded(t *testing.T, data []byte) (got vector) {
 	frame, n, err := ParseFrame(data, lim.MaxFrame)
 	fail(err)
 	if n != len(data) {
-		t.Fatalf("frame takes %d of %d bytes", n, len(data))
+		t.Fatalf("ParseFrame consumed %d bytes, want %d", n, len(data))
 	}
 	if v.Request != nil {
 		r, err := decodeRequest(frame, &lim)
@@ -579,16 +579,16 @@ func TestVectors_RefusalsGetTheirStatus(t *testing.T) {
 			}
 			frame, n, err := ParseFrame(data, lim.MaxFrame)
 			if (err != nil) != v.Closes {
-				t.Fatalf("ParseFrame: %v", err)
+				t.Fatalf("ParseFrame returned error %v, want an error: %v", err, v.Closes)
 			}
 			if err == nil {
 				if n != len(data) {
-					t.Fatalf("frame takes %d of %d bytes", n, len(data))
+					t.Fatalf("ParseFrame consumed %d bytes, want %d", n, len(data))
 				}
 				_, err = decodeRequest(frame, &lim)
 			}
 			if got := StatusOf(err).Name(); err == nil || got != v.Status {
-				t.Fatalf("refused with %v (%s), want %s", err, got, v.Status)
+				t.Fatalf("decoding returned %v with status %s, want an error with status %s", err, got, v.Status)
 			}
 		})
 	}

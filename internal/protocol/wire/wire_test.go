@@ -22,7 +22,7 @@ func TestStatusTable_IsSortedAndComplete(t *testing.T) {
 	names := map[string]bool{}
 	for _, s := range Statuses() {
 		if int(s.Status) <= last {
-			t.Errorf("%s (%d) follows %d", s.Name, s.Status, last)
+			t.Errorf("status %s (%d) follows status %d, want ascending order", s.Name, s.Status, last)
 		}
 		last = int(s.Status)
 		if names[s.Name] || s.Name == "" || s.Description == "" || s.RESPCode == "" {
@@ -30,7 +30,7 @@ func TestStatusTable_IsSortedAndComplete(t *testing.T) {
 		}
 		names[s.Name] = true
 		if s.Status.Info() != s || s.Status.String() != s.Name {
-			t.Errorf("%s does not find itself", s.Name)
+			t.Errorf("Info() for %s = %+v, want %+v", s.Name, s.Status.Info(), s)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func TestDocs_QuoteTheVectors(t *testing.T) {
 		"PUT with TTL": true, "reply to PUT": true, "reply to GET: no entry": true}
 	for _, v := range vectors {
 		if wanted[v.Name] && !slices.Contains(quotes, v.Hex) {
-			t.Errorf("docs/protocol.md does not quote %q: %s", v.Name, v.Hex)
+			t.Errorf("docs/protocol.md does not show the bytes of vector %q, want %s", v.Name, v.Hex)
 		}
 	}
 }
@@ -126,21 +126,23 @@ func TestParseFrame_WaitsForEveryByte(t *testing.T) {
 	for i := range whole {
 		frame, n, err := ParseFrame(whole[:i], 1<<20)
 		if frame != nil || n != 0 || err != nil {
-			t.Fatalf("%d of %d bytes: frame %x, n %d, %v", i, len(whole), frame, n, err)
+			t.Fatalf("ParseFrame on %d of %d bytes = %x, %d, %v, want an incomplete frame",
+				i, len(whole), frame, n, err)
 		}
 	}
 	if got := FrameSize(whole[:4]); got != uint64(len(whole)) {
-		t.Fatalf("FrameSize %d, want %d", got, len(whole))
+		t.Fatalf("FrameSize = %d, want %d", got, len(whole))
 	}
 	frame, n, err := ParseFrame(append(whole, 1, 2, 3), 1<<20)
 	if n != len(whole) || err != nil || !bytes.Equal(frame, whole[4:]) {
-		t.Fatalf("frame %x, n %d, %v", frame, n, err)
+		t.Fatalf("ParseFrame with trailing bytes = %x, %d, %v, want %x, %d, nil",
+			frame, n, err, whole[4:], len(whole))
 	}
 	if _, _, err := ParseFrame(whole, uint32(len(whole)-4)); err != nil {
-		t.Fatalf("at the limit: %v", err)
+		t.Fatalf("ParseFrame on a frame at the size limit returned %v, want nil", err)
 	}
 	if _, _, err := ParseFrame(whole, uint32(len(whole)-5)); err != ErrFrameTooLarge {
-		t.Fatalf("one above the limit: %v", err)
+		t.Fatalf("ParseFrame on a frame one byte over the limit returned %v, want ErrFrameTooLarge", err)
 	}
 }
 
@@ -153,7 +155,7 @@ func TestParseHello_JudgesTheFirstByteAlone(t *testing.T) {
 	whole := (&ClientHello{MinVersion: 1, MaxVersion: 1}).Append(nil)
 	for i := range whole {
 		if _, n, err := ParseHello(whole[:i]); n != 0 || err != nil {
-			t.Fatalf("%d bytes: n %d, %v", i, n, err)
+			t.Fatalf("ParseHello on the first %d bytes = %d, %v, want 0, nil", i, n, err)
 		}
 	}
 	tooLong := append([]byte(nil), whole[:4]...)
@@ -174,7 +176,7 @@ func TestHello_IgnoresWhatLaterVersionsAdd(t *testing.T) {
 	}
 	for i := range payload {
 		if err := got.Decode(payload[:i]); err == nil {
-			t.Fatalf("%d of %d bytes decode", i, len(payload))
+			t.Fatalf("ClientHello.Decode accepted %d of %d bytes, want an error", i, len(payload))
 		}
 	}
 	s := ServerHello{Version: 1, Limits: DefaultLimits(), NodeID: "n", ClusterID: "c", ServerVersion: "v", Message: "m", TimeMs: 99}
@@ -191,7 +193,7 @@ func TestHello_IgnoresWhatLaterVersionsAdd(t *testing.T) {
 			continue
 		}
 		if err := gotServer.Decode(payload[:i]); err == nil {
-			t.Fatalf("%d of %d bytes decode", i, len(payload))
+			t.Fatalf("ServerHello.Decode accepted %d of %d bytes, want an error", i, len(payload))
 		}
 	}
 }
@@ -200,7 +202,7 @@ func TestNegotiate_PicksACommonVersion(t *testing.T) {
 	for _, c := range []struct{ low, high, want uint16 }{{1, 1, 1}, {0, 1, 1}, {1, 9, 1}, {2, 9, 0}, {0, 0, 0}} {
 		h := ClientHello{MinVersion: c.low, MaxVersion: c.high}
 		if got := h.Negotiate(); got != c.want {
-			t.Errorf("%d–%d: %d, want %d", c.low, c.high, got, c.want)
+			t.Errorf("Negotiate for versions %d to %d = %d, want %d", c.low, c.high, got, c.want)
 		}
 	}
 }
@@ -213,14 +215,15 @@ func TestHello_StringsAreCutNotRefused(t *testing.T) {
 	}
 	var got ClientHello
 	if err := got.Decode(payload); err != nil || len(got.ClientName) != maxHelloString {
-		t.Fatalf("%d bytes, %v", len(got.ClientName), err)
+		t.Fatalf("Decode returned a %d-byte client name and error %v, want %d bytes",
+			len(got.ClientName), err, maxHelloString)
 	}
 }
 
 func TestLimits_AreInclusive(t *testing.T) {
 	lim := Limits{MaxFrame: 100, MaxKey: 3, MaxValue: 4, MaxBatch: 2, MaxScan: 5}
 	if CheckKey([]byte("abc"), &lim) != nil || CheckKey([]byte("abcd"), &lim) != ErrKeyTooLarge {
-		t.Error("key")
+		t.Error("CheckKey with MaxKey 3 must accept a 3-byte key and reject a 4-byte key")
 	}
 	for _, c := range []struct {
 		key, value string
@@ -228,7 +231,7 @@ func TestLimits_AreInclusive(t *testing.T) {
 	}{{"abc", "1234", nil}, {"abcd", "1", ErrKeyTooLarge}, {"abc", "12345", ErrValueTooLarge}, {"", "", nil}} {
 		var p PutBody
 		if err := p.Decode(0, AppendPut(nil, 0, c.key, c.value, 0, 0), &lim); err != c.want {
-			t.Errorf("PUT %q %q: %v, want %v", c.key, c.value, err, c.want)
+			t.Errorf("decoding PUT %q %q returned %v, want %v", c.key, c.value, err, c.want)
 		}
 	}
 	var keys Keys
@@ -240,7 +243,7 @@ func TestLimits_AreInclusive(t *testing.T) {
 	for asked, want := range map[uint32]uint32{0: 5, 1: 1, 5: 5, 6: 5, math.MaxUint32: 5} {
 		var s ScanBody
 		if err := s.Decode(AppendScan(nil, 0, asked, ""), &lim); err != nil || s.Limit != want {
-			t.Errorf("SCAN limit %d: %d, want %d (%v)", asked, s.Limit, want, err)
+			t.Errorf("decoding SCAN with limit %d gave limit %d and error %v, want %d", asked, s.Limit, err, want)
 		}
 	}
 }
@@ -259,13 +262,13 @@ func TestDecodeError_KeepsTheRequestID(t *testing.T) {
 	frame, _, _ := ParseFrame(r.Append(nil), 1<<20)
 	var got Request
 	if err := got.Decode(frame); err != ErrUnknownOp || got.ID != 77 {
-		t.Fatalf("id %d, %v", got.ID, err)
+		t.Fatalf("Decode returned ID %d and error %v, want 77 and ErrUnknownOp", got.ID, err)
 	}
 }
 
 func TestStatus_FollowsFromTheError(t *testing.T) {
 	if StatusOf(nil) != OK || StatusOf(errors.New("x")) != Internal || StatusOf(fmt.Errorf("in batch: %w", ErrKeyTooLarge)) != TooLarge {
-		t.Fatal("wrong status")
+		t.Fatal("want StatusOf to map nil to OK, a plain error to Internal, and a wrapped *Error to its status")
 	}
 }
 
@@ -314,12 +317,12 @@ func TestHeaders_RoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(got.Body, r.Body) {
-			t.Fatalf("body %x, want %x", got.Body, r.Body)
+			t.Fatalf("decoded body = %x, want %x", got.Body, r.Body)
 		}
 		got.Body = nil
 		r.Body = nil
 		if !reflect.DeepEqual(got, r) {
-			t.Fatalf("%+v, want %+v", got, r)
+			t.Fatalf("decoded request = %+v, want %+v", got, r)
 		}
 	})
 }
@@ -347,25 +350,25 @@ func TestReplyHeaders_RoundTrip(t *testing.T) {
 		encoded := r.Append(nil)
 		frame, n, err := ParseFrame(encoded, 1<<20)
 		if err != nil || n != len(encoded) {
-			t.Fatalf("ParseFrame consumed %d bytes with the error %v, want %d bytes", n, err, len(encoded))
+			t.Fatalf("ParseFrame consumed %d bytes and returned error %v, want %d bytes", n, err, len(encoded))
 		}
 		var got Response
 		if err := got.Decode(frame); err != nil {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(got.Body, r.Body) || !bytes.Equal(got.Leader, r.Leader) {
-			t.Fatalf("%+v, want %+v", got, r)
+			t.Fatalf("decoded body or leader differs: got %+v, want %+v", got, r)
 		}
 		got.Body = nil
 		r.Body = nil
 		got.Leader = nil
 		r.Leader = nil
 		if !reflect.DeepEqual(got, r) {
-			t.Fatalf("%+v, want %+v", got, r)
+			t.Fatalf("decoded reply = %+v, want %+v", got, r)
 		}
 		for i := HeaderSize; i < len(frame)-len(r.Body); i++ {
 			if i-HeaderSize < r.Flags.optionalSize() && got.Decode(frame[:i]) == nil {
-				t.Fatalf("%d of %d bytes decode", i, len(frame))
+				t.Fatalf("Decode accepted %d of %d bytes, want an error", i, len(frame))
 			}
 		}
 	})
@@ -381,7 +384,7 @@ func TestNotLeader_SaysWhereToGo(t *testing.T) {
 		frame, n, _ := ParseFrame(encoded, 1<<20)
 		var r Response
 		if err := r.Decode(frame); err != nil || n != len(encoded) {
-			t.Fatalf("decoding consumed %d bytes with the error %v, want %d bytes", n, err, len(encoded))
+			t.Fatalf("decoding consumed %d bytes and returned error %v, want %d bytes", n, err, len(encoded))
 		}
 		if r.Status != NotLeader || r.ID != 9 || r.Flags != c.flags || string(r.Leader) != c.leader || r.Epoch != c.epoch || string(r.Body) != "text" {
 			t.Errorf("the decoded reply is %+v, want NOT_LEADER with %+v", r, c)
@@ -390,7 +393,7 @@ func TestNotLeader_SaysWhereToGo(t *testing.T) {
 	long := AppendNotLeader(nil, 9, strings.Repeat("x", 5000), 0, "")
 	var r Response
 	if frame, _, _ := ParseFrame(long, 1<<20); r.Decode(frame) != nil || len(r.Leader) != maxHelloString {
-		t.Errorf("%d bytes of address", len(r.Leader))
+		t.Errorf("decoded leader address has %d bytes, want it truncated to %d", len(r.Leader), maxHelloString)
 	}
 }
 
@@ -404,7 +407,7 @@ func TestTopology_WithoutLaterFieldsMeansAllActive(t *testing.T) {
 		var got Topology
 		err := got.Decode(encoded[:len(encoded)-cut])
 		if (err == nil) != want {
-			t.Errorf("without the last %d bytes: %v", cut, err)
+			t.Errorf("Decode without the last %d bytes returned %v, want success: %v", cut, err, want)
 		}
 		if cut == 12 && (got.Nodes[0].State != StateActive || got.Partitions[0].Term != 0 || got.Firsts != nil) {
 			t.Errorf("the truncated topology decodes to %+v, want defaults for the missing fields", got)
@@ -423,7 +426,7 @@ func TestCommands_ThatReadDoNotWrite(t *testing.T) {
 	}{{Request{Op: OpCommand}, true}, {Request{Op: OpCommand, OpFlags: CommandReads}, false},
 		{Request{Op: OpPut, OpFlags: WriteIfAbsent}, true}, {Request{Op: OpGet, OpFlags: GetMeta}, false}} {
 		if c.r.Writes() != c.want {
-			t.Errorf("%v with flags %d writes: %v", c.r.Op, c.r.OpFlags, c.r.Writes())
+			t.Errorf("Writes() for %v with flags %d = %v, want %v", c.r.Op, c.r.OpFlags, c.r.Writes(), c.want)
 		}
 	}
 }
@@ -450,13 +453,13 @@ func TestWriteBodies_RoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(got.Key, key) || !bytes.Equal(got.Value, value) || got.Expiry != want.Expiry || got.IfVersion != want.IfVersion {
-			t.Fatalf("%+v, want %+v", got, want)
+			t.Fatalf("decoded PUT body = %+v, want %+v", got, want)
 		}
 		// Truncating the body anywhere before the value must cause an error.
 		fixed := len(encoded) - len(value)
 		for i := range fixed {
 			if err := got.Decode(flags, encoded[:i], &lim); err == nil {
-				t.Fatalf("%d of %d bytes decode", i, fixed)
+				t.Fatalf("Decode accepted %d of the %d bytes that precede the value, want an error", i, fixed)
 			}
 		}
 	})
@@ -473,20 +476,20 @@ func TestKeyOf_FindsTheKeyThatTheDecodersFind(t *testing.T) {
 		decoded, err := decodeBody(op, flags, body, &lim)
 		key := KeyOf(op, flags, body)
 		if err == nil && string(key) != decoded.Key {
-			t.Fatalf("%v with flags %d: %q, want %q", op, flags, key, decoded.Key)
+			t.Fatalf("KeyOf(%v, flags %d) = %q, want %q", op, flags, key, decoded.Key)
 		}
 		item := BeginWriteItem(nil, op, flags)
 		item = append(item, body...)
 		FinishWriteItem(item, 0)
 		if got := KeyOfItem(item); string(got) != string(key) {
-			t.Fatalf("as an item: %q, want %q", got, key)
+			t.Fatalf("KeyOfItem = %q, want %q", got, key)
 		}
 		for i := range body {
 			KeyOf(op, flags, body[:i])
 		}
 	})
 	if KeyOf(OpScan, 0, []byte("x")) != nil || KeyOfItem([]byte{1, 2}) != nil {
-		t.Error("a key where there is none")
+		t.Error("got a key for a SCAN or a truncated item, want nil")
 	}
 }
 

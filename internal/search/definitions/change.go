@@ -108,7 +108,7 @@ func (s Set) alter(name string, args []string, check Check) error {
 	case a.Accept("SKIPINITIALSCAN"):
 		return schema.Unsupported("SKIPINITIALSCAN in FT.ALTER")
 	case !a.Accept("SCHEMA") || !a.Accept("ADD") || !a.More():
-		return resp.Err("FT.ALTER needs SCHEMA ADD and at least one field")
+		return resp.Err("FT.ALTER requires SCHEMA ADD and at least one field")
 	}
 	start := []string{"SCHEMA"}
 	if old, err := schema.Parse(x.Args); err == nil && old.JSON {

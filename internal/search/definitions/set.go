@@ -20,7 +20,7 @@ type Index struct {
 	Aliases []string
 }
 
-var errDamaged = resp.Errf("the definitions of the indexes are damaged: an administrator must delete the key %s",
+var errDamaged = resp.Errf("the search index definitions are corrupt: an administrator must delete the key %s",
 	database.IndexKeyName)
 
 // Decode parses a value that starts with database.DefinitionsMark. A nil value decodes to an empty

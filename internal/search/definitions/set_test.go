@@ -16,7 +16,7 @@ func change(t *testing.T, value []byte, line string) ([]byte, error) {
 	t.Helper()
 	set, err := Decode(value)
 	if err != nil {
-		t.Fatalf("Decode(%q): %v", value, err)
+		t.Fatalf("Decode(%q) failed: %v", value, err)
 	}
 	args := strings.Fields(line)
 	err = set.Change(args[0], args[1:], func(s *schema.Schema) error {
@@ -74,12 +74,12 @@ func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
 		var err error
 		value, err = change(t, value, step.line)
 		if (err == nil) != (step.wantError == "") || !strings.Contains(fmt.Sprint(err), step.wantError) {
-			t.Errorf("%s: got the error %v, want %q", step.line, err, step.wantError)
+			t.Errorf("%s: got error %v, want %q", step.line, err, step.wantError)
 		}
 	}
 	const want = "hidden[h] PREFIX 1 secret: SCHEMA n TAG; b[x] SCHEMA t TEXT g TAG"
 	if set, _ := Decode(value); describe(set) != want {
-		t.Errorf("got the indexes %s, want %s", describe(set), want)
+		t.Errorf("final definitions = %s, want %s", describe(set), want)
 	}
 }
 
@@ -93,13 +93,13 @@ func TestChange_StoresOnlyWhatEveryReleaseUnderstands(t *testing.T) {
 	} {
 		var err error
 		if value, err = change(t, value, line); err != nil {
-			t.Fatalf("%s: %v", line, err)
+			t.Fatalf("%s failed: %v", line, err)
 		}
 	}
 	const want = "h[] PREFIX 2 TEMPORARY 1 SCHEMA $t TEXT INDEXALL TAG $n NUMERIC; " +
 		"j[] SCORE_FIELD $.s ON JSON SCHEMA $.t AS $t TEXT $.u.v AS u TAG $[0] TAG $.n AS $n NUMERIC"
 	if set, _ := Decode(value); describe(set) != want {
-		t.Errorf("got the indexes %s, want %s", describe(set), want)
+		t.Errorf("stored definitions = %s, want %s", describe(set), want)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestEncode_KeepsItsFormat(t *testing.T) {
 	const want = "\x00\xffVegaDB index definitions\x9d\x3c\xe1\x57\x01" + "\x03idx\x02\x06SCHEMA\x00\x01\x02al"
 	got := Set{{Name: "idx", Args: []string{"SCHEMA", ""}, Aliases: []string{"al"}}}.Encode()
 	if string(got) != want {
-		t.Errorf("Encode returns %q, want %q", got, want)
+		t.Errorf("Encode() = %q, want %q", got, want)
 	}
 }
 
@@ -127,7 +127,8 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		if again, err := Decode(set.Encode()); err != nil || describe(again) != describe(set) {
-			t.Errorf("%s becomes %s (%v) when it is encoded and decoded", describe(set), describe(again), err)
+			t.Errorf("round trip of %s returned %s and error %v, want the same definitions",
+				describe(set), describe(again), err)
 		}
 	})
 }

@@ -44,7 +44,7 @@ type tester interface{ Fatalf(string, ...any) }
 func newIndex(t tester, definition string) *Index {
 	s, err := schema.Parse(strings.Fields(definition))
 	if err != nil {
-		t.Fatalf("%s: %v", definition, err)
+		t.Fatalf("schema.Parse(%s) failed: %v", definition, err)
 	}
 	return New(s)
 }
@@ -54,7 +54,7 @@ var params = map[string]string{"origin": "\x00\x00"}
 func parseQuery(t tester, x *Index, text string) *query.Query {
 	q, err := query.Parse(text, x.schema, query.Options{Dialect: 2, Params: params})
 	if err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("query.Parse(%s) failed: %v", text, err)
 	}
 	return q
 }
@@ -62,7 +62,7 @@ func parseQuery(t tester, x *Index, text string) *query.Query {
 func match(t tester, x *Index, q *query.Query, scope *Scope) *Matches {
 	m, err := x.Match(q, scope)
 	if err != nil {
-		t.Fatalf("Match: %v", err)
+		t.Fatalf("Match failed: %v", err)
 	}
 	return m
 }
@@ -71,7 +71,7 @@ func scoresOf(t tester, x *Index, q *query.Query, scope *Scope) map[string]float
 	m := match(t, x, q, scope)
 	scores, err := m.Scores()
 	if err != nil {
-		t.Fatalf("Scores: %v", err)
+		t.Fatalf("Scores failed: %v", err)
 	}
 	byKey := map[string]float64{}
 	for i, doc := range m.Docs() {
@@ -83,7 +83,7 @@ func scoresOf(t tester, x *Index, q *query.Query, scope *Scope) map[string]float
 func wantKeys(t tester, x *Index, text, want string) {
 	keys := slices.Sorted(maps.Keys(scoresOf(t, x, parseQuery(t, x, text), &Scope{})))
 	if got := strings.Join(keys, " "); got != want {
-		t.Fatalf("%s found %q, want %q", text, got, want)
+		t.Fatalf("query %s matched %q, want %q", text, got, want)
 	}
 }
 
@@ -119,12 +119,12 @@ func TestJSON_IndexesArraysAndLeavesOutUnfitDocuments(t *testing.T) {
 	}
 	summary := x.Summary(nil)
 	if summary.Documents != 3 || summary.Failures != 1 || summary.LastErrorKey != "unfit" {
-		t.Errorf("got %+v, want 3 documents and the failure of one", summary)
+		t.Errorf("Summary() = %+v, want 3 documents and 1 failure", summary)
 	}
 	var decoded Summary
 	decoded.Merge(&varint.Reader{Unread: summary.Append(nil)})
 	if decoded != summary {
-		t.Errorf("decoded %+v, want %+v", decoded, summary)
+		t.Errorf("round trip of the summary returned %+v, want %+v", decoded, summary)
 	}
 	if got := x.Summary(func(slot int) bool { return slot == 0 }); got.Failures != 0 {
 		t.Errorf("slot 0 has %d failures, want none", got.Failures)
@@ -154,7 +154,7 @@ func TestKNN_ChoosesAmongTheMatchesInTheScope(t *testing.T) {
 			distances[m.Key(doc)], _ = m.Distance("d", doc)
 		}
 		if got := fmt.Sprint(distances); got != want {
-			t.Errorf("%s found %s, want %s", text, got, want)
+			t.Errorf("query %s returned distances %s, want %s", text, got, want)
 		}
 	}
 }
@@ -214,14 +214,14 @@ func TestSpend_EndsEveryKindOfSearch(t *testing.T) {
 	for name, text := range corpusQueries {
 		q := parseQuery(t, x, text)
 		if _, err := x.Match(q, &Scope{Meter: Meter{Spend: func(int) error { return limit }}}); !errors.Is(err, limit) {
-			t.Errorf("%s ended with %v, want the error of Spend", name, err)
+			t.Errorf("%s: Match returned %v, want the error from Spend", name, err)
 		}
 	}
 	total := 0
 	count := &Scope{Meter: Meter{Spend: func(work int) error { total += work; return nil }}}
 	match(t, x, parseQuery(t, x, corpusQueries["suffix"]), count)
 	if words := len(x.words.ids); total < words {
-		t.Errorf("a walk through %d words counted %d units of work, want at least one for each", words, total)
+		t.Errorf("scanning %d words counted %d units of work, want at least one per word", words, total)
 	}
 }
 
@@ -241,7 +241,7 @@ func TestScores_CostTheSameForLongDocuments(t *testing.T) {
 		return workOf(t, x, "@body:(running | runs)")
 	}
 	if short, long := work(10), work(1000); long != short {
-		t.Errorf("long documents cost %d units of work, want the %d of short ones", long, short)
+		t.Errorf("long documents cost %d units of work, want %d, the same as short documents", long, short)
 	}
 }
 
@@ -274,7 +274,7 @@ func TestOrdered_KeepsTheFirstDocumentsAndTheirTies(t *testing.T) {
 	all := sizesOf(m.Docs())
 	want := all[:slices.IndexFunc(all, func(size float64) bool { return size < all[9] })]
 	if got := sizesOf(m.Ordered(field, true, 10)); !slices.Equal(got, want) {
-		t.Errorf("got the sizes %v, want %v", got, want)
+		t.Errorf("Ordered() returned sizes %v, want %v", got, want)
 	}
 }
 
@@ -298,7 +298,7 @@ func TestBytes_IsCloseToTheHeap(t *testing.T) {
 		}
 		used := heap() - before
 		if ratio := float64(x.Bytes()) / used; ratio < 0.8 || ratio > 1.3 {
-			t.Errorf("%.40s: Bytes is %d, want about the %.0f by which the heap grew", definition, x.Bytes(), used)
+			t.Errorf("%.40s: Bytes() = %d, want close to the heap growth of %.0f", definition, x.Bytes(), used)
 		}
 	}
 	runtime.KeepAlive(hashes)
@@ -336,11 +336,11 @@ func TestSet_GivesUpOnADocumentThatNeedsMoreThanItsRoom(t *testing.T) {
 		fits := x.Set("large", 0, c.document, room)
 		after := x.Summary(nil)
 		if fits || x.Len() != 1 || after.Records != before.Records || after.Failures != 0 || x.peak > 2*room {
-			t.Errorf("%s: Set returned %v, took %d bytes and left %+v, want false, about %d bytes and %+v",
+			t.Errorf("%s: Set returned %v, peaked at %d bytes and left %+v, want false, about %d bytes and %+v",
 				c.name, fits, x.peak, after, room, before)
 		}
 		if !x.Set("large", 0, c.document, 100*room) || !x.Has("large") {
-			t.Errorf("%s: Set has not added the document, although it has enough room", c.name)
+			t.Errorf("%s: Set did not add the document even though enough memory was available", c.name)
 		}
 	}
 }
@@ -374,7 +374,7 @@ func FuzzMatch(f *testing.F) {
 		}
 		for key, score := range scoresOf(t, x, q, scope) {
 			if !(score >= 0) {
-				t.Errorf("%q gives %s the score %v, want a number that is not negative", text, key, score)
+				t.Errorf("query %q scored document %s as %v, want a non-negative number", text, key, score)
 			}
 		}
 	})

@@ -239,7 +239,7 @@ func (m model) checkQuery(t *rapid.T, x *Index, c clause) {
 	}
 	for _, got := range []map[string]float64{scoresOf(t, x, q, &Scope{}), merged} {
 		if !maps.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) < 1e-9 }) {
-			t.Fatalf("%s\ngot  %v\nwant %v", c.text, got, want)
+			t.Fatalf("scores for query %s:\ngot  %v\nwant %v", c.text, got, want)
 		}
 	}
 }

@@ -173,7 +173,7 @@ func (p *parser) missing() *Node {
 	start := p.at
 	f := p.schema.Field(p.name())
 	if f == nil || !f.IndexMissing {
-		p.failAt(start, "ismissing needs a field with INDEXMISSING")
+		p.failAt(start, "ismissing requires a field with INDEXMISSING")
 	}
 	p.expect(")")
 	return p.node(Missing, f)

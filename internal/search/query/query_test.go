@@ -90,7 +90,7 @@ func TestParse_FollowsTheRulesOfEachDialect(t *testing.T) {
 				got = describe(q.Root)
 			}
 			if got != want {
-				t.Errorf("in dialect %d, %q is %s (%v), want %s", i+1, c.text, got, err, want)
+				t.Errorf("dialect %d: Parse(%q) = %s, %v, want %s", i+1, c.text, got, err, want)
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func TestParse_AddsStemsAndReadsKNN(t *testing.T) {
 	}
 	got := fmt.Sprintf("%s %d %d %v", describe(q.Root), q.KNN.K, q.KNN.EFRuntime, q.Distances)
 	if want := "(and (or running run +run) v:near 1) 3 7 [__v_score d]"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("Parse returned %s, want %s", got, want)
 	}
 }
 
@@ -117,7 +117,8 @@ func TestParse_CompilesWildcardsAndTheirEscapes(t *testing.T) {
 	} {
 		q, err := Parse("w'$p'", testSchema(t), Options{Dialect: 2, Params: map[string]string{"p": c.pattern}})
 		if err != nil || !q.Root.Accepts(c.accepted) || q.Root.Accepts(c.rejected) {
-			t.Errorf("the pattern %s (error: %v) must accept %s and reject %s", c.pattern, err, c.accepted, c.rejected)
+			t.Errorf("pattern %s (parse error: %v): want it to accept %s and reject %s",
+				c.pattern, err, c.accepted, c.rejected)
 		}
 	}
 }
@@ -153,7 +154,8 @@ func TestParse_ErrorsNameTheirPosition(t *testing.T) {
 		_, err := Parse(c.text, s, Options{Dialect: 2, Params: params})
 		start := fmt.Sprintf("Syntax error at offset %d ", c.offset)
 		if err == nil || !strings.HasPrefix(err.Error(), start) || !strings.Contains(err.Error(), c.reason) {
-			t.Errorf("%.30q failed with %v, want offset %d and %q", c.text, err, c.offset, c.reason)
+			t.Errorf("Parse(%.30q) returned %v, want an error at offset %d that contains %q",
+				c.text, err, c.offset, c.reason)
 		}
 	}
 }
@@ -163,7 +165,7 @@ func TestParse_LimitsTheSizeOfTheTree(t *testing.T) {
 	for _, text := range []string{many, `"` + many + `"`} {
 		_, err := Parse(text, testSchema(t), Options{Verbatim: true})
 		if err == nil || !strings.Contains(err.Error(), "too many clauses") {
-			t.Errorf("%.10q… failed with %v, want too many clauses", text, err)
+			t.Errorf(`Parse(%.10q…) returned %v, want a "too many clauses" error`, text, err)
 		}
 	}
 }
@@ -172,7 +174,7 @@ func TestParse_CountsEachUseOfAParameter(t *testing.T) {
 	options := Options{Dialect: 2, Params: map[string]string{"big": strings.Repeat("\xff", MaxBytes/3)}}
 	_, err := Parse("@v:[$big $big $big $big]", testSchema(t), options)
 	if err == nil || !strings.Contains(err.Error(), "too long") {
-		t.Errorf("got %v, want an error that the query is too long", err)
+		t.Errorf(`Parse returned %v, want a "too long" error`, err)
 	}
 }
 
@@ -190,7 +192,7 @@ func FuzzParse(f *testing.F) {
 		if err == nil {
 			describe(q.Root) // panics if a node or a field is nil
 		} else if !strings.HasPrefix(err.Error(), "Syntax error at offset ") {
-			t.Errorf("%q failed with %q, want a position", text, err)
+			t.Errorf("Parse(%q) returned %q, want an error with an offset", text, err)
 		}
 	})
 }

@@ -36,7 +36,7 @@ func (p *parser) bracketClause(start int, f *schema.Field, list []string) *Node 
 			Radius: items.Float("the radius", 0, math.MaxFloat32) * metresPerUnit[items.Keyword("the unit")],
 		}
 		if n.Area.Radius == 0 {
-			items.Failf("expected a radius above 0, and one of the units m, km, mi and ft")
+			items.Failf("expected a radius above 0, and one of the units m, km, mi or ft")
 		}
 	case schema.Vector:
 		if p.dialect1 || !items.Accept("VECTOR_RANGE") {
@@ -170,7 +170,7 @@ func (p *parser) vectorOption(v *Vector, option string, items *schema.Arguments)
 		}
 	case "EF_RUNTIME":
 		if v.Field.Vector.Algorithm != "HNSW" {
-			items.Failf("EF_RUNTIME needs an HNSW field")
+			items.Failf("EF_RUNTIME requires an HNSW field")
 		}
 		v.EFRuntime = items.Int(option, 1, math.MaxInt32)
 	case "HYBRID_POLICY":

@@ -144,7 +144,7 @@ func (s *scanner) parameter() string {
 	name := s.name()
 	value, found := s.Params[name]
 	if s.dialect1 {
-		s.failAt(start, "parameters need DIALECT 2")
+		s.failAt(start, "parameters require DIALECT 2")
 	} else if !found {
 		s.failAt(start, "Parameter not found `"+name+"`")
 	}

@@ -72,10 +72,10 @@ func TestExpression_HasTheExpectedValueOrError(t *testing.T) {
 		w := &resp.Writer{Proto: 2}
 		if err := c.execute(w, apply(source)); err != nil {
 			if !strings.HasPrefix(want, "ERR") || !strings.HasPrefix(err.Error(), want) {
-				t.Errorf("%.50s failed with %v, want %s", source, err, want)
+				t.Errorf("APPLY %.50s failed with %v, want %s", source, err, want)
 			}
 		} else if got := describe(t, w.Buf); !strings.HasSuffix(got, "result "+want+"]]") {
-			t.Errorf("%.50s gave the reply %s, want the result %s", source, got, want)
+			t.Errorf("APPLY %.50s returned %s, want the result %s", source, got, want)
 		}
 	}
 }
@@ -85,7 +85,8 @@ func TestParse_LimitsAllExpressionsTogether(t *testing.T) {
 	args := append(apply(long), resp.Args("FILTER", long)...)
 	err := fruit(t, 1).execute(&resp.Writer{Proto: 2}, args)
 	if err == nil || !strings.Contains(err.Error(), "bytes together") {
-		t.Errorf("two expressions of %d bytes gave the error %v, want one about their size", len(long), err)
+		t.Errorf("two expressions of %d bytes each: got error %v, want an error about their combined size",
+			len(long), err)
 	}
 }
 

@@ -175,7 +175,7 @@ func (p *parser) planFirstValue(column int, by order) expression {
 	}
 	first := p.addFold(input, func(e *execution, state *value, input value) {
 		if len(input.list) != width+1 {
-			e.Failf("another node has sent a malformed search result")
+			e.Failf("received a malformed search result from another node")
 		} else if state.kind == absent || by.compare(asRow(input), asRow(*state)) < 0 {
 			e.Hold(sizeOf(input) - sizeOf(*state))
 			*state = input

@@ -198,7 +198,7 @@ func (f *fusion) columnOf(name string) int {
 func (p *parser) planFusion() {
 	f := p.fusion
 	if len(p.Query.Distances) > 0 {
-		p.Failf("the query of SEARCH cannot have KNN or yield a distance: use VSIM")
+		p.Failf("the SEARCH query cannot use KNN or yield a distance; use VSIM instead")
 	}
 	f.text.query = p.Query
 	f.text.score = p.use(p.addColumn(p.scoreColumn()))

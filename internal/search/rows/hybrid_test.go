@@ -17,7 +17,7 @@ func TestHybrid_RanksAfterMergingTheNodes(t *testing.T) {
 	} {
 		line := "HYBRID SEARCH '(~@t:(w1 | w2) AND @n:[0 50])' SCORER BM25STD VSIM @v $q " + options + origin
 		if got, want := five.do(t, line), one.do(t, line); got != want || !strings.Contains(got, " results [[") {
-			t.Errorf("%s = %s on five nodes, and %s on one; want the same rows", line, got, want)
+			t.Errorf("%s = %s on five nodes and %s on one node, want the same non-empty rows", line, got, want)
 		}
 	}
 }

@@ -181,7 +181,7 @@ func (r *Request) NextPage(saved []string, results []*Result, scope *index.Scope
 		in := &varint.Reader{Unread: []byte(saved[i])}
 		e.row = &row{key: string(in.Bytes()), values: e.decodeValues(in, len(r.columns), 0)}
 		if in.Failed || len(in.Unread) > 0 {
-			e.Failf("the rows of the cursor do not fit its index any more: run the query again")
+			e.Failf("the cursor's rows no longer match its index; run the query again")
 		} else if r.complete == 0 || e.refresh(current[e.row.key]) {
 			page.rows = append(page.rows, *e.row)
 		}

@@ -92,7 +92,7 @@ func TestRequest_RefusesWhatItCannotDo(t *testing.T) {
 		"AGGREGATE *" + strings.Repeat(" APPLY 1", 5000):     "at most 4096",
 	} {
 		if got := c.do(t, command); !strings.HasPrefix(got, "ERR ") || !strings.Contains(got, want) {
-			t.Errorf("%.80s = %s, want an error with %q", command, got, want)
+			t.Errorf("%.80s = %s, want an error containing %q", command, got, want)
 		}
 	}
 }
@@ -155,7 +155,8 @@ func TestReply_IsTheSameForSeveralIndexesAsForOne(t *testing.T) {
 				command := fmt.Sprintf(pipeline, q) + " DIALECT 2 PARAMS 2 q " + resp.Quote([]byte(vectorOf(4, 3)))
 				got, want := several.do(t, command), one.do(t, command)
 				if got != want || want[0] != '[' {
-					t.Errorf("%s\non %d nodes: %.600q\non one:     %.600q", command, len(several.nodes), got, want)
+					t.Errorf("%s: replies differ or are errors\non %d nodes: %.600q\non one node: %.600q",
+						command, len(several.nodes), got, want)
 				}
 			}
 		}
@@ -174,7 +175,7 @@ func TestRun_FindsTheSamePagesAsAFullSort(t *testing.T) {
 			pages += keys(offset, 7)
 		}
 		if all := keys(0, 1000); pages != all {
-			t.Errorf("with %q, the pages are%s\nwant%s", order, pages, all)
+			t.Errorf("with %q, the concatenated pages are%s\nwant%s", order, pages, all)
 		}
 	}
 }
@@ -210,7 +211,7 @@ func TestRequest_FailsAtTheLimitsOfMemoryAndWork(t *testing.T) {
 		`AGGREGATE large APPLY '"x"' AS a` + strings.Repeat(` APPLY 'format("%s%s",@a,@a)' AS a`, 60),
 	} {
 		if got := c.do(t, command); got != errMemory.Error() {
-			t.Errorf("%.80s = %.50q, want the error of the memory limit", command, got)
+			t.Errorf("%.80s = %.50q, want the memory limit error", command, got)
 		}
 	}
 
@@ -218,7 +219,7 @@ func TestRequest_FailsAtTheLimitsOfMemoryAndWork(t *testing.T) {
 	c.maxWork = 10_000
 	command := `AGGREGATE large APPLY 'split("a,a,a,a")' AS l GROUPBY 30` + strings.Repeat(" @l", 30)
 	if got := c.do(t, command); got != errWork.Error() {
-		t.Errorf("a row in 4^30 groups gave %.50q, want the error of the work limit", got)
+		t.Errorf("expanding a row into 4^30 groups returned %.50q, want the work limit error", got)
 	}
 }
 
@@ -226,7 +227,7 @@ func TestRun_FailsIfADocumentCannotBeRead(t *testing.T) {
 	c := fruit(t, 1)
 	delete(c.documents, "b")
 	if got := c.do(t, "SEARCH *"); !strings.Contains(got, `"b" cannot be read`) {
-		t.Errorf("got %s, want an error instead of a partial reply", got)
+		t.Errorf("SEARCH with an unreadable document = %s, want an error instead of a partial reply", got)
 	}
 }
 
@@ -244,7 +245,7 @@ func TestWriteInfo_KeepsTheOrderThatClientsReadByPosition(t *testing.T) {
 	}
 	for i, name := range want {
 		if got := string(info.Elements[2*i].Bulk); got != name {
-			t.Errorf("field %d is %s, want %s", i, got, name)
+			t.Errorf("FT.INFO field %d is %s, want %s", i, got, name)
 		}
 	}
 	if got, want := describeValue(info), "indexing 1 percent_indexed 0.25"; !strings.Contains(got, want) {
@@ -336,7 +337,7 @@ func TestBestScored_KeepsTheHighestScoresAndTheirTies(t *testing.T) {
 	for n, want := range map[int]string{1: "[4] [9]", 2: "[1 4 6] [5 9 5]", 4: "[1 3 4 6] [5 3 9 5]"} {
 		docs, scores := bestScored([]uint32{0, 1, 2, 3, 4, 5, 6}, []float64{1, 5, 0, 3, 9, 2, 5}, n)
 		if got := fmt.Sprint(docs, scores); got != want {
-			t.Errorf("the best %d are %s, want %s", n, got, want)
+			t.Errorf("bestScored(n=%d) = %s, want %s", n, got, want)
 		}
 	}
 }

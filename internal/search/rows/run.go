@@ -331,7 +331,7 @@ func (r *Request) DecodeResult(message []byte, scope *index.Scope) *Result {
 		result.rows = append(result.rows, row{key: key, values: e.decodeValues(reader, len(r.columns), 0)})
 	}
 	if reader.Failed || len(reader.Unread) > 0 {
-		e.Failf("another node has sent a malformed search result")
+		e.Failf("received a malformed search result from another node")
 	}
 	return result
 }

@@ -30,10 +30,10 @@ func TestParse_ReadsOptionsAndFields(t *testing.T) {
 		}},
 	}
 	if !reflect.DeepEqual(s.Fields, want) {
-		t.Errorf("got the fields\n%+v, want\n%+v", s.Fields, want)
+		t.Errorf("Fields =\n%+v, want\n%+v", s.Fields, want)
 	}
 	if !s.JSON || s.Language != "german" || s.Score != 0.5 {
-		t.Errorf("got %+v, want JSON, German and the score 0.5", s)
+		t.Errorf("schema = %+v, want JSON, language german and score 0.5", s)
 	}
 	if !s.Covers("b:1") || s.Covers("c:1") {
 		t.Errorf("the prefixes %q should cover b:1, but not c:1", s.Prefixes)
@@ -46,7 +46,7 @@ func TestParse_ReadsOptionsAndFields(t *testing.T) {
 func TestParse_OptionsEndAtSortable(t *testing.T) {
 	s, err := parse("SCHEMA title TEXT SORTABLE weight NUMERIC")
 	if err != nil || s.Field("weight") == nil {
-		t.Errorf("got %+v and the error %v, want a field named weight", s, err)
+		t.Errorf("Parse returned %+v, %v, want a field named weight", s, err)
 	}
 }
 

@@ -150,13 +150,13 @@ func compareWithBruteForce(t *testing.T, r *rand.Rand, m *model, v []float64) {
 	all := m.all(q)
 	k := r.IntN(20)
 	if got := m.Nearest(q, k); !slices.Equal(got, all[:min(k, len(all))]) {
-		t.Fatalf("the %d nearest are %v, want %v", k, got, all[:min(k, len(all))])
+		t.Fatalf("Nearest(%d) = %v, want %v", k, got, all[:min(k, len(all))])
 	}
 	if k < len(all) {
 		radius := all[k].Distance
 		want := slices.DeleteFunc(all, func(h Hit) bool { return h.Distance > radius })
 		if got := m.Within(q, radius); !slices.Equal(got, want) {
-			t.Fatalf("within %v are %v, want %v", radius, got, want)
+			t.Fatalf("Within(%v) = %v, want %v", radius, got, want)
 		}
 	}
 }
@@ -199,9 +199,9 @@ func TestGraph_KeepsItsRecallWithFiltersAndChurn(t *testing.T) {
 	check("partly linked", nil, 0.97, size/3)
 	m.Link(size)
 	before := check("linked", nil, 0.97, size/5)
-	check("a filter that 50 % pass", every(2), 0.97, size/5)
-	check("a filter that 1 % pass", every(100), 1, size/50)
-	check("a filter that 0.1 % pass", every(1000), 1, size/400)
+	check("filter that allows 50%", every(2), 0.97, size/5)
+	check("filter that allows 1%", every(100), 1, size/50)
+	check("filter that allows 0.1%", every(1000), 1, size/400)
 
 	for _, doc := range r.Perm(size)[:size/2] {
 		m.set(uint32(doc))
@@ -253,7 +253,7 @@ func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
 			older.AddRange(0, live+live*3/4)
 			for _, allowed := range []*roaring.Bitmap{nil, older} {
 				if recall, _ := m.recall(t, queries, allowed); recall < 0.95 {
-					t.Errorf("recall %.3f (with a filter: %v), want at least 0.95", recall, allowed != nil)
+					t.Errorf("recall = %.3f (filtered: %v), want at least 0.95", recall, allowed != nil)
 				}
 			}
 		})
@@ -289,7 +289,7 @@ func TestGraph_KeepsItsRecallAmongPlaceholders(t *testing.T) {
 			t.Errorf("%+v: recall %.3f with %d comparisons, want at least 0.95", c, recall, work)
 		}
 		if hit := m.Nearest(m.query(placeholder, nil), 1)[0]; hit.Distance != 0 {
-			t.Errorf("%+v: the placeholder finds %v, want itself", c, hit)
+			t.Errorf("%+v: Nearest(placeholder) = %v, want a hit at distance 0", c, hit)
 		}
 	}
 }
@@ -315,7 +315,7 @@ func TestGraph_IsTheSameOnAllProcessors(t *testing.T) {
 		fmt.Fprint(digest, n.links)
 	}
 	if got, want := digest.Sum32(), uint32(0x401e7bb6); got != want {
-		t.Errorf("the digest is %#x, want %#x", got, want)
+		t.Errorf("digest = %#x, want %#x", got, want)
 	}
 }
 
@@ -325,7 +325,7 @@ func TestSet_LeavesAnUnchangedVectorInTheGraph(t *testing.T) {
 	m.Link(1)
 	m.set(1, []float64{1, 2})
 	if got := m.Pending(); got != 0 {
-		t.Errorf("%d vectors are pending, want none", got)
+		t.Errorf("Pending() = %d, want 0", got)
 	}
 }
 
@@ -342,7 +342,7 @@ func TestSet_WithoutVectorsFreesMemoryAndSlots(t *testing.T) {
 			m.Set(doc)
 		}
 		if empty := m.Bytes(); empty > full/50 {
-			t.Errorf("the index has %d bytes when empty and %d when full, want at most 2 %%", empty, full)
+			t.Errorf("Bytes() = %d when empty and %d when full, want a ratio of at most 2%%", empty, full)
 		}
 		m.Link(100)
 	}
@@ -385,7 +385,7 @@ func TestDecode_ReadsEachTypeAndRejectsUnfitVectors(t *testing.T) {
 		blob, _ := hex.DecodeString(c.blob)
 		got, ok := (&Options{Type: c.t, Dimension: 2}).Decode(blob)
 		if ok != (c.want != nil) || (ok && !slices.Equal(got, c.want)) {
-			t.Errorf("%s %s decodes to %v, %v, want %v", c.t, c.blob, got, ok, c.want)
+			t.Errorf("Decode(%s %s) = %v, %v, want %v", c.t, c.blob, got, ok, c.want)
 		}
 	}
 }
@@ -394,7 +394,7 @@ func TestDistance_IsDefinedAsInRedis(t *testing.T) {
 	for metric, want := range map[Metric]float64{L2: 8, InnerProduct: -10, Cosine: 0.0161300897598} {
 		o := Options{Metric: metric}
 		if got := o.distance([]float64{3, 4}, []float64{1, 2}); math.Abs(got-want) > 1e-7 {
-			t.Errorf("the %s distance is %v, want %v", metric, got, want)
+			t.Errorf("%s distance = %v, want %v", metric, got, want)
 		}
 	}
 }
@@ -412,7 +412,7 @@ func TestCosine_IsExactForTinyVectors(t *testing.T) {
 		q.Load = func(doc uint32, use func([]byte)) { use(blobs[doc]) }
 		got := x.Nearest(q, 3)
 		if want := []Hit{{2, 0}, {0, 1}, {1, 2}}; !slices.Equal(got, want) {
-			t.Errorf("with components of %g, the nearest are %v, want %v", size, got, want)
+			t.Errorf("with components of size %g, Nearest = %v, want %v", size, got, want)
 		}
 	}
 }

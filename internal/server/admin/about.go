@@ -17,7 +17,7 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	row("version", f.Node.Version)
 	row("name", f.Node.Name)
 	row("client port", f.Node.Addr)
-	row("up for", now.Sub(f.Node.StartedAt).Round(time.Second).String())
+	row("uptime", now.Sub(f.Node.StartedAt).Round(time.Second).String())
 	row("a write is acknowledged", promiseOf(&f))
 	row("keys", fmt.Sprintf("%s (%s with an expiry)",
 		thousands(f.Node.Keys), thousands(f.Node.Expiring)))
@@ -25,14 +25,14 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	if f.Memory.LimitBytes > 0 {
 		memory += " of " + humanBytes(f.Memory.LimitBytes)
 	}
-	row("memory of the data", memory)
+	row("data size", memory)
 	if f.Node.Durability != "in-memory" {
 		row("log", fmt.Sprintf("%s in %s", humanBytes(f.Log.DiskBytes), countOf(f.Log.Segments, "file")))
-		row("fsync, p50 and p99 at most",
+		row("fsync p50, p99 (upper bounds)",
 			fmt.Sprintf("%s, %s", humanSeconds(f.Log.Fsync.Quantile(.5)), humanSeconds(f.Log.Fsync.Quantile(.99))))
 		row("last snapshot", lastSnapshot(f.Snapshot, now))
 		if f.Log.NoSpace {
-			row("disk", "full: writes are refused until there is space")
+			row("disk", "full; writes are rejected until space is freed")
 		}
 	}
 	if c := f.Cluster; c != nil && len(c.Members) > 0 {
@@ -48,27 +48,27 @@ func promiseOf(f *stats.Facts) string {
 		return promise(f.Node.Durability)
 	}
 	replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
-	on := "have it; on their disks when the systems write it"
+	on := "have received it; on disk when the OS flushes it"
 	switch f.Node.Durability {
 	case "always":
-		on = "have it on disk"
+		on = "have written it to disk"
 	case "everysec":
-		on = "have it; on their disks within a second"
+		on = "have received it; on disk within a second"
 	}
 	return fmt.Sprintf("when %d of %s %s", replicas/2+1, countOf(replicas, "replica"), on)
 }
 
 func groupsText(r *stats.Raft) string {
-	text := fmt.Sprintf("leads %d of its %s (partitions and meta group); follows in %d",
+	text := fmt.Sprintf("leader in %d of %s (partitions and meta group); follower in %d",
 		r.Leaders, countOf(r.Leaders+r.Followers+r.Learners+r.Leaderless, "group"), r.Followers)
 	if r.Learners > 0 {
-		text += fmt.Sprintf(", learns in %d", r.Learners)
+		text += fmt.Sprintf(", learner in %d", r.Learners)
 	}
 	if r.Leaderless > 0 {
-		text += fmt.Sprintf(", looks for a leader in %d", r.Leaderless)
+		text += fmt.Sprintf(", no leader in %d", r.Leaderless)
 	}
 	if r.Laggards > 0 {
-		text += fmt.Sprintf("; %s elsewhere yet to catch up", countOf(r.Laggards, "replica"))
+		text += fmt.Sprintf("; %s on other nodes still catching up", countOf(r.Laggards, "replica"))
 	}
 	return text
 }
@@ -85,9 +85,9 @@ func promise(durability string) string {
 	case "everysec":
 		return "immediately; on disk within a second"
 	case "never":
-		return "immediately; on disk when the system writes it"
+		return "immediately; on disk when the OS flushes it"
 	default:
-		return "immediately; nothing is kept on disk"
+		return "immediately; nothing is stored on disk"
 	}
 }
 
@@ -97,7 +97,7 @@ func lastSnapshot(s stats.Snapshot, now time.Time) string {
 	case s.Running:
 		text = fmt.Sprintf("running, %.0f %%", 100*s.Progress)
 	case s.LastOK.IsZero():
-		text = "none since the start"
+		text = "none since startup"
 	default:
 		text = fmt.Sprintf("%s ago, %s", now.Sub(s.LastOK).Round(time.Second), humanBytes(s.LastBytes))
 	}

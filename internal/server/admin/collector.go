@@ -147,12 +147,12 @@ func NodeMetrics(source Source) Collector {
 	return Collector{Prefix: "vegadb_", Report: func(s Scrape) {
 		f := source.Facts()
 		s.Fields(f)
-		s.Gauge("build_info", "Always 1; the labels say which version runs.", 1,
+		s.Gauge("build_info", "Always 1. The labels identify the running version.", 1,
 			"version", f.Node.Version, "go_version", runtime.Version())
-		s.Gauge("node_info", "Always 1; the labels show the node and its guarantees for a write.", 1,
+		s.Gauge("node_info", "Always 1. The labels identify the node and its write durability.", 1,
 			"name", f.Node.Name, "node_id", f.Node.NodeID, "cluster_id", f.Node.ClusterID,
 			"durability", f.Node.Durability)
-		s.Gauge("loading_ratio", "Progress of loading at start, 0 to 1.", f.State.Percent()/100)
+		s.Gauge("loading_ratio", "Progress of loading data at startup, from 0 to 1.", f.State.Percent()/100)
 		if f.Cluster != nil {
 			reportCluster(s, f.Cluster)
 		}
@@ -163,7 +163,7 @@ func NodeMetrics(source Source) Collector {
 // defined by struct tags.
 func reportCluster(s Scrape, c *stats.Cluster) {
 	for _, state := range stats.MemberStates() {
-		s.Gauge("cluster_members", "Members by state, as this node knows them.",
+		s.Gauge("cluster_members", "Number of cluster members by state, as seen by this node.",
 			float64(c.CountMembers(state)), "state", state)
 	}
 	steps := map[string]float64{}
@@ -171,16 +171,17 @@ func reportCluster(s Scrape, c *stats.Cluster) {
 		steps[move.Step]++
 	}
 	for _, step := range stats.MoveSteps() {
-		s.Gauge("cluster_moves", "Partitions on their way to other nodes, by step, in the whole cluster.",
+		s.Gauge("cluster_moves", "Number of partitions being moved to other nodes in the whole cluster, by step.",
 			steps[step], "step", step)
 	}
 	leads := slices.ContainsFunc(c.Members, func(m stats.Member) bool { return m.Self && m.ID == c.MetaLeader })
-	s.Gauge("cluster_meta_leader", "1 while this node leads the meta group.", Truth(leads))
+	s.Gauge("cluster_meta_leader", "1 if this node is the leader of the meta group, otherwise 0.", Truth(leads))
 	leases := c.Reads.ByLevel["lease"]
 	hits := c.Reads.LeaseHits
-	s.Counter("lease_reads_total", "Reads with level lease, by whether they needed a ReadIndex round.",
+	s.Counter("lease_reads_total", "Reads at consistency level lease, by whether they needed a ReadIndex round.",
 		float64(hits), "result", "hit")
 	s.Counter("lease_reads_total", "", float64(leases-min(hits, leases)), "result", "round")
-	s.Counter("transaction_locked_seconds_total", "Time for which batches have locked keys here.",
+	s.Counter("transaction_locked_seconds_total", "Total time for which transaction batches have held key "+
+		"locks on this node.",
 		float64(c.Transactions.Totals.LockedMicros)/1e6)
 }

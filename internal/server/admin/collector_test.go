@@ -18,7 +18,7 @@ func TestMetrics_FollowPrometheusConventions(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range problems {
-		t.Errorf("the linter rejects the metric %s: %s", p.Metric, p.Text)
+		t.Errorf("lint error in metric %s: %s", p.Metric, p.Text)
 	}
 }
 
@@ -31,10 +31,10 @@ func TestMetrics_AreConsistentAndPrefixed(t *testing.T) {
 	}
 	for _, f := range families {
 		if !strings.HasPrefix(f.GetName(), "vegadb_") {
-			t.Errorf("%s lacks the prefix", f.GetName())
+			t.Errorf("metric %s does not start with vegadb_", f.GetName())
 		}
 		if f.GetHelp() == "" || !strings.HasSuffix(f.GetHelp(), ".") {
-			t.Errorf("%s: help %q is no sentence", f.GetName(), f.GetHelp())
+			t.Errorf("metric %s: help = %q, want a sentence that ends with a period", f.GetName(), f.GetHelp())
 		}
 	}
 }
@@ -68,7 +68,7 @@ func TestMetrics_OfANodeWithoutPeersSayNothingOfACluster(t *testing.T) {
 	alone.facts.Cluster = nil
 	body := get(t, newHandler(options(alone)), "/metrics", "", "").Body.String()
 	if found := regexp.MustCompile(`(?m)^vegadb_(cluster|raft|peer|reads|sessions).*$`).FindString(body); found != "" {
-		t.Error(found)
+		t.Errorf("a node without peers exports the cluster metric %s", found)
 	}
 }
 
@@ -80,7 +80,7 @@ func TestMetrics_WorkWithAnEmptySource(t *testing.T) {
 	}
 	wantContains(t, w.Body.String(), "vegadb_ready 0\n", "vegadb_log_fsync_duration_seconds_count 0\n", "vegadb_snapshot_last_success_timestamp_seconds 0\n")
 	if bad := regexp.MustCompile(`(?m)^vegadb_.*(NaN| -).*$`).FindString(w.Body.String()); bad != "" {
-		t.Error(bad)
+		t.Errorf("a metric is negative or NaN: %s", bad)
 	}
 }
 
@@ -92,6 +92,6 @@ func TestQuantile_IsInterpolatedWithinItsBucket(t *testing.T) {
 		}
 	}
 	if got := (stats.Histogram{}).Quantile(.5); got != 0 {
-		t.Errorf("of nothing: %v", got)
+		t.Errorf("Quantile of an empty histogram = %v, want 0", got)
 	}
 }

@@ -36,12 +36,12 @@ func TestMetrics_ThatAreNamedElsewhereExist(t *testing.T) {
 		}
 		named := regexp.MustCompile(`vegadb_[a-z_]+`).FindAllString(string(text), -1)
 		if len(named) == 0 {
-			t.Errorf("%s names no metric", file)
+			t.Errorf("%s does not mention any metric", file)
 		}
 		for _, name := range named {
 			histogram := strings.TrimSuffix(strings.TrimSuffix(name, "_bucket"), "_count")
 			if types[name] == "" && types[histogram] != "histogram" {
-				t.Errorf("%s names %s, which does not exist", file, name)
+				t.Errorf("%s refers to the metric %s, which does not exist", file, name)
 			}
 		}
 	}
@@ -98,7 +98,7 @@ func metricsTable(t *testing.T, text string) string {
 	for _, name := range names {
 		m := metrics[name]
 		if (m.kind == "counter") != strings.HasSuffix(name, "_total") {
-			t.Errorf("%s is a %s, but exactly the names of counters end in _total", name, m.kind)
+			t.Errorf("%s is a %s, but a name must end in _total if and only if it is a counter", name, m.kind)
 		}
 		if len(m.labels) > 0 {
 			name += "{" + strings.Join(m.labels, ",") + "}"
@@ -124,6 +124,7 @@ func TestMetrics_AreAllDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/metrics.md is not what /metrics says; run: go test ./internal/server/admin -run TestMetrics_AreAllDocumented -update")
+		t.Error("docs/metrics.md is out of date; run: go test ./internal/server/admin -run " +
+			"TestMetrics_AreAllDocumented -update")
 	}
 }

@@ -105,7 +105,7 @@ func wantContains(t *testing.T, body string, parts ...string) {
 	t.Helper()
 	for _, p := range parts {
 		if !strings.Contains(body, p) {
-			t.Errorf("%q is missing in:\n%s", p, body)
+			t.Errorf("output does not contain %q:\n%s", p, body)
 		}
 	}
 }

@@ -83,8 +83,8 @@ func (h *handler) guardedFor(
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !h.knows(r.Host) {
 			http.Error(w,
-				fmt.Sprintf("the host name in the request is not known here: "+
-					"use an IP address, or add the name to the setting admin-hosts (%.100q)",
+				fmt.Sprintf("the request's host name is not allowed; use an IP address, or add the name to "+
+					"the admin-hosts setting (%.100q)",
 					r.Host),
 				http.StatusForbidden)
 			return
@@ -105,7 +105,8 @@ func (h *handler) guardedFor(
 			http.Error(w, limited.Error(), http.StatusTooManyRequests)
 		default:
 			w.Header().Set("WWW-Authenticate", `Basic realm="VegaDB", charset="UTF-8"`)
-			http.Error(w, "this requires a user name and password (HTTP basic authentication)", http.StatusUnauthorized)
+			http.Error(w, "a user name and password are required (HTTP basic authentication)",
+				http.StatusUnauthorized)
 		}
 	})
 }

@@ -30,10 +30,11 @@ func TestReadyz_IsWithProgressUntilDataCanBeServed(t *testing.T) {
 		h := newHandler(options(&fake{stats.Facts{State: tc.state}}))
 		w := get(t, h, "/readyz", "", "")
 		if w.Code != tc.code || w.Body.String() != tc.text {
-			t.Errorf("%+v: %d %q, want %d %q", tc.state, w.Code, w.Body, tc.code, tc.text)
+			t.Errorf("GET /readyz in state %+v = %d %q, want %d %q", tc.state, w.Code, w.Body, tc.code, tc.text)
 		}
 		if (w.Header().Get("Retry-After") != "") != (tc.code == 503) {
-			t.Errorf("%+v: Retry-After %q", tc.state, w.Header().Get("Retry-After"))
+			t.Errorf("in state %+v, Retry-After = %q, want it set only with status 503",
+				tc.state, w.Header().Get("Retry-After"))
 		}
 		for _, ask := range [][2]string{{"/readyz?format=json", "*/*"}, {"/readyz", "application/json"}} {
 			w := get(t, h, ask[0], "", "", "Accept", ask[1])
@@ -71,14 +72,15 @@ func TestAbout_DescribesANode(t *testing.T) {
 		}
 		return all
 	}
-	wantContains(t, text(busyNode().facts), "1\u00a0234\u00a0567", "300.0 MiB of 2.0 GiB", "1h30m0s", "name: db1", "when 2 of 3 replicas have it on disk",
-		"leads 34 of its 65 groups (partitions and meta group); follows in 31; 33 replicas elsewhere yet to catch up")
+	wantContains(t, text(busyNode().facts), "1\u00a0234\u00a0567", "300.0 MiB of 2.0 GiB", "1h30m0s", "name: db1", "when 2 of 3 replicas have written it to disk",
+		"leader in 34 of 65 groups (partitions and meta group); follower in 31; 33 replicas on other nodes "+
+			"still catching up")
 	alone := busyNode()
 	alone.facts.Cluster = nil
 	if all := text(alone.facts); strings.Contains(all, "groups") || !strings.Contains(all, "when it is on disk") {
-		t.Errorf("a node without peers shows a cluster:\n%s", all)
+		t.Errorf("About describes a cluster for a node without peers:\n%s", all)
 	}
-	wantContains(t, text(stats.Facts{}), "none since the start")
+	wantContains(t, text(stats.Facts{}), "none since startup")
 }
 
 // greeter is a Console that echoes the request's method, path and user name.
@@ -92,7 +94,7 @@ func TestConsole_KnowsItsUser(t *testing.T) {
 	o := options(busyNode())
 	o.Console = greeter{}
 	if got := get(t, newHandler(o), "/", "", "").Body.String(); got != "GET / default" {
-		t.Errorf("without users: %q", got)
+		t.Errorf("GET / without users = %q, want the console to see the default user", got)
 	}
 	o.Users = threeUsers(t)
 	h := newHandler(o)
@@ -100,7 +102,7 @@ func TestConsole_KnowsItsUser(t *testing.T) {
 		t.Errorf("GET /console/x = %q, want the console to see the path and the user rea", got)
 	}
 	if w := get(t, h, "/console/x", "", ""); w.Code != 401 {
-		t.Errorf("without a password: %d", w.Code)
+		t.Errorf("GET /console/x without credentials = %d, want 401", w.Code)
 	}
 }
 
@@ -108,7 +110,7 @@ func TestHandler_OnlyReadingAndOnlyWhatThereIs(t *testing.T) {
 	h := newHandler(options(busyNode()))
 	for path, want := range map[string]int{"/nonsense": 404, "/debug/pprof/": 404, "/debug/pprof/heap": 404, "/healthz": 200, "/metrics": 200} {
 		if w := get(t, h, path, "", ""); w.Code != want {
-			t.Errorf("GET %s: %d, want %d", path, w.Code, want)
+			t.Errorf("GET %s = %d, want %d", path, w.Code, want)
 		}
 	}
 	for _, method := range []string{"POST", "PUT", "DELETE", "OPTIONS", "TRACE"} {
@@ -145,10 +147,11 @@ func TestHandler_UsersGuardAllButHealth(t *testing.T) {
 		for name, want := range tc.want {
 			w := get(t, h, tc.path, name, name)
 			if w.Code != want {
-				t.Errorf("GET %s as %q: %d, want %d", tc.path, name, w.Code, want)
+				t.Errorf("GET %s as %q = %d, want %d", tc.path, name, w.Code, want)
 			}
 			if (w.Header().Get("WWW-Authenticate") != "") != (want == 401) {
-				t.Errorf("GET %s as %q: WWW-Authenticate %q", tc.path, name, w.Header().Get("WWW-Authenticate"))
+				t.Errorf("GET %s as %q: WWW-Authenticate = %q, want it set only with status 401",
+					tc.path, name, w.Header().Get("WWW-Authenticate"))
 			}
 		}
 	}
@@ -164,17 +167,18 @@ func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 	}
 	for i, want := range []int{401, 429} {
 		if w := get(t, h, "/metrics", "rea", strings.Repeat("guess", i+1)); w.Code != want {
-			t.Errorf("attempt %d: %d, want %d", i, w.Code, want)
+			t.Errorf("attempt %d: status = %d, want %d", i, w.Code, want)
 		}
 	}
 	if w := get(t, h, "/metrics", "rea", "rea"); w.Code != 429 || w.Header().Get("Retry-After") != "30" {
-		t.Errorf("%d, Retry-After %q", w.Code, w.Header().Get("Retry-After"))
+		t.Errorf("during the lockout, status = %d and Retry-After = %q, want 429 and 30",
+			w.Code, w.Header().Get("Retry-After"))
 	}
 	if w := get(t, h, "/metrics", "", ""); w.Code != 401 {
-		t.Errorf("a request without a password is told %d", w.Code)
+		t.Errorf("GET /metrics without credentials = %d, want 401", w.Code)
 	}
 	if w := get(t, h, "/readyz", "", ""); w.Code != 200 {
-		t.Errorf("readyz: %d", w.Code)
+		t.Errorf("GET /readyz during the lockout = %d, want 200", w.Code)
 	}
 }
 
@@ -194,7 +198,7 @@ func TestHandler_UnknownHostNamesAreRefused(t *testing.T) {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, r)
 			if want := guarded && !known; (w.Code == http.StatusForbidden) != want {
-				t.Errorf("%s with Host %q: %d", path, host, w.Code)
+				t.Errorf("GET %s with Host %q = %d, want forbidden = %v", path, host, w.Code, want)
 			}
 		}
 	}

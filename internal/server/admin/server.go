@@ -77,7 +77,7 @@ func Serve(ln net.Listener, o Options) *HTTP {
 		err := h.server.Serve(ln)
 		if !errors.Is(err, http.ErrServerClosed) {
 			h.err = err
-			o.Logger.Error("the admin server has ended", "error", err)
+			o.Logger.Error("the admin server stopped unexpectedly", "error", err)
 		}
 	}()
 	return h

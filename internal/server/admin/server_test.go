@@ -31,7 +31,7 @@ func TestServe_AnswersUntilClosedAndLeavesNothingBehind(t *testing.T) {
 	body, err := io.ReadAll(resp.Body)
 	resp.Body.Close()
 	if err != nil || string(body) != "ok\n" {
-		t.Errorf("the response body is %q, %v, want ok", body, err)
+		t.Errorf("GET /healthz = %q, %v, want ok", body, err)
 	}
 	client.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -40,7 +40,7 @@ func TestServe_AnswersUntilClosedAndLeavesNothingBehind(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := client.Get("http://" + addr + "/healthz"); err == nil {
-		t.Error("it still answers")
+		t.Error("GET /healthz succeeded after Close, want an error")
 	}
 }
 
@@ -90,9 +90,9 @@ func TestServer_ConnectionsAboveTheLimitAreClosedAndOthersKeepWorking(t *testing
 	}
 	defer over.Close()
 	if ask(over) == nil {
-		t.Error("a connection above the limit is served")
+		t.Error("a connection over the limit was served, want it closed")
 	}
 	if err := ask(conns[0]); err != nil {
-		t.Errorf("an open connection is disturbed: %v", err)
+		t.Errorf("an existing connection failed after the limit was reached: %v", err)
 	}
 }

@@ -165,7 +165,8 @@ func (c *cluster) want(payloads []string, servers ...int) {
 	defer c.mu.Unlock()
 	for _, i := range servers {
 		if s := c.servers[i]; s.disconnected || !slices.Equal(s.received, payloads) {
-			c.t.Errorf("server %d has %q, disconnected: %v; want %q", i, s.received, s.disconnected, payloads)
+			c.t.Errorf("server %d received %q (disconnected: %v), want %q and no disconnect",
+				i, s.received, s.disconnected, payloads)
 		}
 	}
 }
@@ -243,10 +244,10 @@ func runFaults(t *testing.T, seed uint64) {
 			want = confirmed[:min(len(got), len(confirmed))]
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("server %d has %q, want %q", i, got, want)
+			t.Errorf("server %d received %q, want %q", i, got, want)
 		}
 		if s.disconnected && !mayLose[i] {
-			t.Errorf("server %d disconnected its subscriber although it could catch up", i)
+			t.Errorf("server %d disconnected its subscriber even though it could have caught up", i)
 		}
 	}
 }
@@ -284,7 +285,7 @@ func TestBus_AnIsolatedNodeRejectsMessagesAndDisconnectsOnlyItsOwnSubscribers(t 
 		}
 		time.Sleep(time.Minute)
 		if _, err := c.publish(0, "healed"); err != nil {
-			t.Errorf("Publish after the partition: %v", err)
+			t.Errorf("Publish after the network partition healed: %v", err)
 		}
 		c.want([]string{"healed"}, 1, 2)
 	})
@@ -300,7 +301,7 @@ func TestBus_ARouterNoticesThatAllNodesLostAMessage(t *testing.T) {
 		go c.isolate(time.Second, 3, 0, 1, 2)
 		time.Sleep(2 * pullWait) // wait for the router's last pull to finish
 		if n, err := c.publish(0, "lost"); err != nil || n != 2 {
-			t.Fatalf("Publish = %d, %v; want the subscribers of the node and the router", n, err)
+			t.Fatalf("Publish = %d, %v; want 2 subscribers (the node's and the router's)", n, err)
 		}
 		for i := range 3 {
 			c.start(i)
@@ -313,7 +314,8 @@ func TestBus_ARouterNoticesThatAllNodesLostAMessage(t *testing.T) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if s := c.servers[3]; !s.disconnected || len(s.received) > 0 {
-			t.Errorf("the router's subscriber has %q, disconnected: %v; want only a disconnect", s.received, s.disconnected)
+			t.Errorf("the router's subscriber received %q (disconnected: %v), want no messages and a disconnect",
+				s.received, s.disconnected)
 		}
 	})
 }
@@ -329,7 +331,7 @@ func TestBus_ANodeThatMissedASubscriptionGetsTheWholeTableAgain(t *testing.T) {
 		c.subscribe(3)
 		time.Sleep(time.Minute)
 		if m := message(""); c.servers[2].Receivers(&m) != 2 {
-			t.Errorf("the node counts %d subscribers, want its own and that of the router", c.servers[2].Receivers(&m))
+			t.Errorf("Receivers() = %d, want 2 (the node's subscriber and the router's)", c.servers[2].Receivers(&m))
 		}
 	})
 }
@@ -407,7 +409,7 @@ func FuzzServe(f *testing.F) {
 			s := newCluster(t, 1, 1, 0).servers[0]
 			_ = s.Applied(0, 1, body)
 			if reply, _, err := s.Serve(t.Context(), body); err == nil && new(wire.Exchange).Decode(reply) != nil {
-				t.Errorf("the reply %x is invalid", reply)
+				t.Errorf("Serve returned a reply that cannot be decoded: %x", reply)
 			}
 			synctest.Wait()
 		})

@@ -33,9 +33,9 @@ func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 	name := "vegadb-" + c.opts.Clock().UTC().Format("2006-01-02T1504")
 	w.Header().Set("Content-Type", "application/x-tar")
 	w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", name+".tar"))
-	c.opts.Logger.Info("a user takes a backup in the console", "user", user.Name, "remote", r.RemoteAddr)
+	c.opts.Logger.Info("starting a backup from the console", "user", user.Name, "remote", r.RemoteAddr)
 	if err := c.opts.Backup(r.Context(), slowResponse{w}); err != nil {
-		c.opts.Logger.Warn("a backup in the console has failed", "error", err)
+		c.opts.Logger.Warn("backup from the console failed", "error", err)
 		// Abort the response, so that the browser does not mistake the partial archive for a
 		// complete one.
 		panic(http.ErrAbortHandler)

@@ -49,7 +49,7 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 		reply, err = c.opts.Admin(r.Context(), user, body) // safe, because admin requests are idempotent
 	}
 	if !request.Reads() {
-		c.opts.Logger.Info("a user has changed the cluster in the console",
+		c.opts.Logger.Info("cluster change requested from the console",
 			"operation", string(request.Op), "node", node, "user", user.Name,
 			"remote", r.RemoteAddr, "error", err)
 	}
@@ -101,64 +101,67 @@ func explain(v *status.View, r *wire.AdminRequest) (question, button, text strin
 	switch r.Op {
 	case wire.AdminDrain:
 		return "Drain " + name + "?", "Drain",
-			fmt.Sprintf("%s and %s move to other nodes. The node stays a member, "+
-				"and clients are not interrupted. You can cancel the drain at any time.",
+			fmt.Sprintf("%s and %s will move to other nodes. The node remains a member, and clients are "+
+				"not interrupted. You can cancel the drain at any time.",
 				status.CountOf(node.Replicas, "replica"), status.CountOf(node.Leads, "leadership"))
 	case wire.AdminUndrain:
 		return "Cancel the drain of " + name + "?", "Cancel the drain",
-			"The node may hold replicas again, and the cluster moves some to it."
+			"The node will be allowed to hold replicas again, and the cluster will move some replicas to it."
 	case wire.AdminRemove:
 		if r.Force {
 			return "Remove " + name + " immediately?", "Remove immediately",
-				"Do this only if the node is down and will not come back, " +
-					"for example because its disk is lost. Other nodes create its replicas " +
-					"again from the remaining copies. Its id can never be used again."
+				"Do this only if the node is down and will not come back, for example because its disk has " +
+					"failed. Other nodes will rebuild its replicas from the remaining ones. Its ID can " +
+					"never be used again."
 		}
 		return "Remove " + name + " permanently?", "Remove",
-			fmt.Sprintf("%s move to other nodes. Then the node stops being a member, "+
-				"and its id can never be used again: to come back, its machine needs an empty data directory.",
+			fmt.Sprintf("%s will move to other nodes, and the node will then leave the cluster. Its ID can "+
+				"never be used again, so the machine can rejoin only with an empty data directory.",
 				status.CountOf(node.Replicas, "replica"))
 	case wire.AdminRebalance:
-		return "Balance the nodes now?", "Rebalance",
-			"The cluster compares the placement of replicas and leaders with the ideal one, " +
-				"and starts the necessary moves. It also does this automatically at regular intervals."
+		return "Rebalance the cluster now?", "Rebalance",
+			"The cluster will compare the current placement of replicas and leaders with the ideal " +
+				"placement and start any necessary moves. It also does this automatically at regular intervals."
 	case wire.AdminPause:
 		return "Pause all moves?", "Pause",
-			"No replicas move until you resume, not even for drains. " +
-				"Leaders still change when nodes come and go, so reads and writes work."
+			"No replicas will move until you resume, even on nodes that are draining. Leaders still change " +
+				"when nodes fail or return, so reads and writes keep working."
 	case wire.AdminResume:
-		return "Continue the moves?", "Resume",
-			"The cluster moves replicas again where that is necessary."
+		return "Resume moves?", "Resume",
+			"The cluster will resume moving replicas as needed."
 	case wire.AdminTransfer:
 		return fmt.Sprintf("Make %s the leader of partition %d?", name, *r.Partition), "Transfer",
-			"Writes to the partition wait for a moment. Later, " +
-				"the cluster may move the leadership again to balance the nodes."
+			"Writes to the partition will pause briefly. The cluster may move the leadership again later " +
+				"to balance the load."
 	case wire.AdminSplit:
 		return fmt.Sprintf("Split partition %d?", *r.Partition), "Split",
-			"A new partition gets the upper half of its slots. Requests for these " +
-				"keys wait until their nodes have copied them. A split cannot be undone."
+			"A new partition will take over the upper half of its slots. Requests for those keys will wait " +
+				"until the nodes have copied them. A split cannot be undone."
 	case wire.AdminVerify:
 		return "Compare all replicas now?", "Verify",
-			"The replicas hash their data in the background. The status shows any difference."
+			"The replicas will hash their data in the background. Any differences will appear in the cluster status."
 	case wire.AdminReplace:
 		return fmt.Sprintf("Replace the replica of partition %d on %s?", *r.Partition, name), "Replace",
-			"The node deletes its copy of the partition, and gets a new one from the leader."
+			"The node will delete its replica of the partition and receive a new one from the leader."
 	case wire.AdminSettings:
 		return fmt.Sprintf("Set %s to %q on all nodes?", r.Key, r.Value), "Set",
-			"The setting applies immediately to all nodes, and to those that join later."
+			"The setting takes effect immediately on all nodes, and also applies to nodes that join later."
 	case wire.AdminUsers:
-		return "Replace the users of all nodes?", "Replace",
-			"The users in the file replace those of the cluster. " +
-				"Users who are not in it must log in again, and cannot."
+		return "Replace the users on all nodes?", "Replace",
+			"The users in the file will replace the cluster's current users. Anyone who is not in the file " +
+				"will be logged out and unable to log in again."
 	case wire.AdminStandby:
 		return fmt.Sprintf("Turn standby %s?", r.Value), "Change",
-			"A standby refuses all writes of clients. vega-client follow and promote change this safely."
+			"A standby rejects all client writes. The safe way to change this is with vega-client follow " +
+				"or vega-client promote."
 	case wire.AdminRestore:
 		return "Announce a restore?", "Announce",
-			"With a version offset, the versions of all keys rise. vega-client does this before a restore."
+			"If a version offset is given, the versions of all keys will increase. vega-client does this " +
+				"before a restore."
 	case wire.AdminToken:
 		return "Show the cluster's secret?", "Show",
-			"A new node needs it to join. A person who has it can add nodes, and so read and write everything."
+			"New nodes need the secret to join. Anyone who has it can add nodes, and can therefore read " +
+				"and write all data."
 	}
 	return "", "", ""
 }

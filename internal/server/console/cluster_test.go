@@ -32,16 +32,16 @@ func TestCluster_MapNamesNodesByTheirPlace(t *testing.T) {
 	st.Partitions[2].Replicas[1].Role = wire.ReplicaLearner
 	c := describe(status.New(st))
 	if len(c.Nodes) != 2 || !c.Nodes[0].Self || !c.Nodes[1].Leads || c.Nodes[0].Link != "//10.0.0.1:8343/" || c.Nodes[1].Link != "" {
-		t.Errorf("the nodes are %+v, want this node with a link, then the leader without one", c.Nodes)
+		t.Errorf("Nodes = %+v, want this node with a link, followed by the meta group leader without a link", c.Nodes)
 	}
 	if p := c.Partitions[0]; p.Leader != 0 || fmt.Sprint(p.Replicas) != "[0 1]" || p.Text != "" {
-		t.Errorf("partition 0 is %+v, want leader 0, replicas 0 and 1, and no text", p)
+		t.Errorf("partition 0 = %+v, want leader 0, replicas [0 1] and no text", p)
 	}
 	if p := c.Partitions[1]; p.Leader != -1 || p.Verdict != int(status.Unavailable) {
-		t.Errorf("partition 1 is %+v, want it unavailable and without a leader", p)
+		t.Errorf("partition 1 = %+v, want an unavailable partition without a leader", p)
 	}
 	if p := c.Partitions[2]; fmt.Sprint(p.Replicas, p.Learners) != "[0] [1]" {
-		t.Errorf("partition 2 is %+v, want replica 0 and learner 1", p)
+		t.Errorf("partition 2 = %+v, want replica 0 and learner 1", p)
 	}
 	if c.Verdict != "unavailable" || len(c.Reasons) == 0 || len(c.Differences) != 1 || c.Differences[0].Values[nodeB] != "2" {
 		t.Errorf("describe() = %+v, want the verdict unavailable with reasons, and one differing setting", c)
@@ -59,14 +59,16 @@ func TestCluster_LargeClustersShowTheirProblemsFirst(t *testing.T) {
 	st.MovesWaiting = 7
 	c := describe(status.New(st))
 	if len(c.Partitions) != partitionsMost || c.Total != partitionsMost+100 || len(c.Moves) != movesMost || c.MovesMore != 12 {
-		t.Fatalf("%d of %d partitions, %d moves and %d more", len(c.Partitions), c.Total, len(c.Moves), c.MovesMore)
+		t.Fatalf("describe() lists %d of %d partitions and %d moves plus %d more, want %d of %d partitions "+
+			"and %d moves plus 12 more",
+			len(c.Partitions), c.Total, len(c.Moves), c.MovesMore, partitionsMost, partitionsMost+100, movesMost)
 	}
 	for _, p := range c.Partitions {
 		if p.Number == partitionsMost+50 {
 			return
 		}
 	}
-	t.Error("the partition without a leader is missing")
+	t.Error("describe() omits the partition without a leader, want it listed")
 }
 
 // Every admin operation that changes the cluster must have the texts for a confirmation dialog.
@@ -95,7 +97,8 @@ func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 		}
 		question, button, text := explain(v, r)
 		if r.Reads() || text == "" || button == "" || !strings.HasSuffix(question, "?") {
-			t.Errorf("explain(%s) = %q, %q, %q, want a question, a button and a text", op, question, button, text)
+			t.Errorf("explain(%s) = %q, %q, %q, want a question, a button label and an explanation",
+				op, question, button, text)
 		}
 	}
 }

@@ -15,21 +15,22 @@ import (
 )
 
 var (
-	errStatisticsOnly = errors.New("the console shows statistics only: see the setting console")
-	errIncomplete     = errors.New("the command is not complete")
+	errStatisticsOnly = errors.New("the console is configured to show statistics only; see the console setting")
+	errIncomplete     = errors.New("the command is incomplete")
 	errNeedsSession   = errors.New(
-		"each command here has a connection of its own: " +
-			"use vega-client or redis-cli for transactions, subscriptions and MONITOR")
+		"the console runs each command on a separate connection; use vega-client or redis-cli for " +
+			"transactions, subscriptions and MONITOR")
 	errNoSelect = errors.New(
-		"the commands here always use database 0: the page Keys shows the others, and redis-cli -n 1 uses database 1")
+		"console commands always use database 0; browse the others on the Keys page, or use redis-cli -n " +
+			"1 for database 1")
 )
 
 // readOnlyError returns an error that explains how to allow changes. The console must not be able
 // to change that setting itself, because the setting exists to limit what a browser can do.
 func (c *Console) readOnlyError() error {
-	return fmt.Errorf("the console only reads. To allow changes until the next restart, an administrator "+
-		`can run "vega-client --addr %s config set console write" in a terminal. `+
-		"To allow them permanently, start the server with --console write", c.recorder.lastFacts().Node.Addr)
+	return fmt.Errorf("the console is read-only. To allow changes until the next restart, an administrator "+
+		`can run "vega-client --addr %s config set console write" in a terminal. To allow them `+
+		"permanently, start the server with --console write", c.recorder.lastFacts().Node.Addr)
 }
 
 // needsSession reports whether a command is useful only on a long-lived connection, because it
@@ -120,7 +121,8 @@ const (
 	pipelineBytes    = 1 << 20
 )
 
-var errPipeline = fmt.Errorf("a pipeline has at most %d commands, and none is empty", pipelineCommands)
+var errPipeline = fmt.Errorf("a pipeline must have at most %d commands, and none of them may be empty",
+	pipelineCommands)
 
 // pipeline serves /console/pipeline. It executes the commands that the page uses to read and edit
 // values. If any command is not permitted, none are executed. See plain for the format of the

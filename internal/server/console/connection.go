@@ -21,10 +21,10 @@ const (
 )
 
 // errTimeout is returned when a command takes longer than commandTimeout.
-var errLate = fmt.Errorf("no reply within %s: the command may still be executed", commandWithin)
+var errLate = fmt.Errorf("no reply within %s; the command may still be executed", commandWithin)
 
 // errBusy is returned when too many requests are already in progress.
-var errBusy = errors.New("the console is executing other commands: try again in a moment")
+var errBusy = errors.New("the console is busy with other commands; try again in a moment")
 
 // A connection is an in-process RESP connection to this node that executes commands with one user's
 // permissions. It can access keys anywhere in the cluster.

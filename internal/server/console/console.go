@@ -155,12 +155,12 @@ func (c *Console) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.U
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	if err := c.requests.Take(addressOf(r).Addr()); err != nil {
 		w.Header().Set("Retry-After", "1")
-		http.Error(w, "too many requests of this address: the console answers "+
+		http.Error(w, "too many requests from this address; the limit is "+
 			strconv.Itoa(requestsPerMinute)+" per minute", http.StatusTooManyRequests)
 		return
 	}
 	if err := c.guard.Check(r); err != nil {
-		http.Error(w, "this request comes from another web page", http.StatusForbidden)
+		http.Error(w, "cross-origin requests are not allowed", http.StatusForbidden)
 		return
 	}
 	c.mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), userKey{}, user)))
@@ -245,7 +245,7 @@ func readJSON(w http.ResponseWriter, r *http.Request, to any, most int64) bool {
 	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, most))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(to); err != nil {
-		http.Error(w, "the body is not the expected JSON: "+err.Error(), http.StatusBadRequest)
+		http.Error(w, "invalid JSON in the request body: "+err.Error(), http.StatusBadRequest)
 		return false
 	}
 	return true

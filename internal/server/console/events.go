@@ -81,7 +81,7 @@ func (e *eventFinder) look(f *stats.Facts, now time.Time) {
 	}
 	for id, m := range e.members {
 		if _, stays := members[id]; !stays {
-			add(eventMember, "node %s is removed", m.Name)
+			add(eventMember, "node %s was removed", m.Name)
 		}
 	}
 	e.members = members

@@ -37,7 +37,7 @@ func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if asked.Database < 0 || asked.Database >= database.Count {
-		http.Error(w, "there is no such database", http.StatusBadRequest)
+		http.Error(w, "no such database", http.StatusBadRequest)
 		return
 	}
 	select {
@@ -53,7 +53,7 @@ func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	history, err := c.opts.History(ctx, asked.Database, asked.Key)
 	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("the search takes too long for the console: use vega-client history (%w)", err)
+		err = fmt.Errorf("the search is taking too long for the console; use vega-client history instead (%w)", err)
 	}
 	respond(w, history, err)
 }

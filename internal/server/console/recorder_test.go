@@ -29,7 +29,7 @@ func TestRecorder_SamplesAreRatesSinceTheOneBefore(t *testing.T) {
 	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
 	r.take()
 	if all, _ := r.since(0); len(all) != 0 {
-		t.Errorf("the first look has nothing to compare with, and gives %+v", all)
+		t.Errorf("samples after the first poll = %+v, want none, because a rate requires two polls", all)
 	}
 	s.now = s.now.Add(2 * time.Second)
 	s.facts.Node.Evicted, s.facts.Node.Expired, s.facts.Memory.UsedBytes = 6, 8, 77
@@ -38,21 +38,23 @@ func TestRecorder_SamplesAreRatesSinceTheOneBefore(t *testing.T) {
 	r.take()
 	all, commands := r.since(0)
 	if len(all) != 1 {
-		t.Fatalf("%d samples", len(all))
+		t.Fatalf("got %d samples after two polls, want 1", len(all))
 	}
 	got := all[0]
 	if got.At != s.now.UnixMilli() || got.Operations["get"] != 50 || got.Operations["set"] != 2 || got.Evicted != 3 || got.Expired != 4 || got.Memory != 77 || got.Lag != [2]uint64{5, 6} {
-		t.Errorf("the sample is %+v, want 50 gets, 2 sets, 3 evicted, 4 expired, memory 77 and lag [5 6]", got)
+		t.Errorf("sample = %+v, want 50 gets, 2 sets, 3 evictions and 4 expirations per second, memory "+
+			"77 and lag [5 6]", got)
 	}
 	if p50 := got.Latency[0]; p50 < 1e-6 || p50 > 4e-6 {
-		t.Errorf("p50 is %g, and almost all commands took 1 to 4 µs", p50)
+		t.Errorf("p50 latency = %g s, want between 1 and 4 µs", p50)
 	}
 	if len(commands) != 2 || commands[0].Calls != 110 || commands[1].Errors != 1 || commands[1].Failed != 2 ||
 		len(got.Errors) != 1 || got.Errors["set"] != 1 {
-		t.Errorf("the commands are %+v and the errors %v, want 110 calls and one error of set", commands, got.Errors)
+		t.Errorf("commands = %+v and error rates = %v, want 110 calls of get and one set error per second",
+			commands, got.Errors)
 	}
 	if newer, _ := r.since(got.At); len(newer) != 0 {
-		t.Error("a sample is sent twice")
+		t.Errorf("since(time of the latest sample) returned %d samples, want none", len(newer))
 	}
 }
 
@@ -67,7 +69,7 @@ func TestRecorder_CountersThatWereResetGiveNoNegativeRates(t *testing.T) {
 	r.take()
 	all, _ := r.since(0)
 	if len(all) != 1 || all[0].Expired != 0 || all[0].Operations["get"] != 0 {
-		t.Errorf("since(0) = %+v, want one sample without expired keys or gets", all)
+		t.Errorf("since(0) = %+v, want one sample whose expiration and get rates are zero", all)
 	}
 }
 
@@ -80,11 +82,13 @@ func TestRecorder_HistoryIsLimitedAndInOrder(t *testing.T) {
 	}
 	all, _ := r.since(0)
 	if len(all) != samplesKept || all[len(all)-1].At != s.now.UnixMilli() {
-		t.Fatalf("%d samples up to %d", len(all), all[len(all)-1].At)
+		t.Fatalf("got %d samples ending at %d, want %d ending at %d",
+			len(all), all[len(all)-1].At, samplesKept, s.now.UnixMilli())
 	}
 	for i := 1; i < len(all); i++ {
 		if all[i].At != all[i-1].At+1000 {
-			t.Fatalf("sample %d is of %d, the one before of %d", i, all[i].At, all[i-1].At)
+			t.Fatalf("sample %d has time %d, want 1000 ms after the previous sample's time %d",
+				i, all[i].At, all[i-1].At)
 		}
 	}
 }
@@ -93,15 +97,16 @@ func TestRecorder_NodeIsAskedMoreOftenWhileAPageIsOpen(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	if got := r.pause(); got != idleEvery {
-		t.Errorf("without a page the pause is %s", got)
+		t.Errorf("with no page open, the polling interval = %s, want %s", got, idleEvery)
 	}
 	r.watch()
 	if got := r.pause(); got != watchedEvery || len(r.wake) != 1 {
-		t.Errorf("with a page the pause is %s", got)
+		t.Errorf("with a page open, the polling interval = %s with %d pending wakeups, want %s with 1",
+			got, len(r.wake), watchedEvery)
 	}
 	s.now = s.now.Add(watchedFor)
 	if got := r.pause(); got != idleEvery {
-		t.Errorf("after the page was closed the pause is %s", got)
+		t.Errorf("after the page was closed, the polling interval = %s, want %s", got, idleEvery)
 	}
 }
 
@@ -119,7 +124,7 @@ func TestRecorder_QuantilesLieInTheirBucket(t *testing.T) {
 		{latency(0, 0, 0, 5), .5, 16e-6, 16e-6},
 	} {
 		if got := c.h.Quantile(c.q); got < c.low || got > c.high || math.IsNaN(got) {
-			t.Errorf("%v at %g: %g, want %g to %g", c.h.Counts, c.q, got, c.low, c.high)
+			t.Errorf("histogram %v: Quantile(%g) = %g, want between %g and %g", c.h.Counts, c.q, got, c.low, c.high)
 		}
 	}
 }
@@ -135,7 +140,8 @@ func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
 	r.take()
 	all, _ := r.since(0)
 	if got := all[0].Operations; len(got) != operationsKept+1 || got[Others] != 1+2+3 || got["c14"] != 15 {
-		t.Errorf("the operations are %v, want the %d most frequent and the sum of the others", got, operationsKept)
+		t.Errorf("Operations = %v, want the %d most frequent commands and one entry that sums up the rest",
+			got, operationsKept)
 	}
 }
 
@@ -171,7 +177,7 @@ func TestRecorder_ChangesOfTheClusterBecomeEvents(t *testing.T) {
 			got += e.Text
 		}
 		if got != step.want {
-			t.Errorf("step %d: %q, want %q", i, got, step.want)
+			t.Errorf("step %d: event text = %q, want %q", i, got, step.want)
 		}
 	}
 	for range 500 {
@@ -180,6 +186,6 @@ func TestRecorder_ChangesOfTheClusterBecomeEvents(t *testing.T) {
 		r.take()
 	}
 	if all := r.events.Since(0); len(all) != 200 || all[199].At != s.now.UnixMilli() {
-		t.Errorf("%d events, want the last 200", len(all))
+		t.Errorf("got %d events, want the most recent 200", len(all))
 	}
 }

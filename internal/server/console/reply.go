@@ -15,10 +15,10 @@ import (
 const maxReplyBytes = 1 << 20
 
 // errLargeReply is returned when a reply exceeds maxReplyBytes.
-var errLargeReply = errors.New("the reply is longer than 1 MiB: use vega-client or redis-cli for it")
+var errLargeReply = errors.New("the reply is larger than 1 MiB; use vega-client or redis-cli instead")
 
 // errReply is returned when a reply does not have the expected structure for its command.
-var errReply = errors.New("the node's reply has an unexpected form")
+var errReply = errors.New("unexpected reply format from the node")
 
 // reply is a RESP reply from the node.
 type reply = resp.Value

@@ -27,14 +27,14 @@ func TestReplies_AreShownAsInRedisCLI(t *testing.T) {
 	} {
 		got, err := parseReply(in, maxReplyBytes)
 		if err != nil || replyText(&got) != want {
-			t.Errorf("%q is shown as %q (%v), want %q", in, replyText(&got), err, want)
+			t.Errorf("reply %q is displayed as %q (error: %v), want %q", in, replyText(&got), err, want)
 		}
 	}
 }
 
 func TestReplies_AreLimited(t *testing.T) {
 	if _, err := parseReply("$2000000\r\n", maxReplyBytes); !errors.Is(err, errLargeReply) {
-		t.Errorf("%v, want %v", err, errLargeReply)
+		t.Errorf("parsing an oversized reply returned %v, want %v", err, errLargeReply)
 	}
 }
 
@@ -43,7 +43,8 @@ func FuzzReply(f *testing.F) {
 	f.Add([]byte("$-1\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if out, err := parseReply(string(data), 1<<12); err == nil && len(replyText(&out)) > 64<<12 {
-			t.Errorf("%d bytes became %d", len(data), len(replyText(&out)))
+			t.Errorf("a reply of %d bytes produced %d bytes of text, want at most 256 KiB",
+				len(data), len(replyText(&out)))
 		}
 	})
 }

@@ -29,10 +29,10 @@ func TestLocal_ErrorsMatchTheirCauseAndHaveAStatus(t *testing.T) {
 	} {
 		coded, ok := errors.AsType[*wire.Error](c.got)
 		if !errors.Is(c.got, c.want) || !ok || coded.Status != wire.Unsupported {
-			t.Errorf("%v with the status %v, want %v", c.got, coded, c.want)
+			t.Errorf("got error %v (as a wire error: %v), want %v with status Unsupported", c.got, coded, c.want)
 		}
 	}
 	if st := l.Stats(); st.Node.Led != 2 || st.Node.Replicated != 2 || st.Cluster != nil {
-		t.Errorf("a single node with two partitions: %+v", st)
+		t.Errorf("Stats() = %+v, want 2 partitions led, 2 replicated and no cluster section", st)
 	}
 }

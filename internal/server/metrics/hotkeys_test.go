@@ -17,10 +17,10 @@ func TestHotKeys_TakeLimitedMemory(t *testing.T) {
 	}
 	h.note(make([]byte, hotKeyBytes+1), now, false, 1)
 	if n := len(h.now.keys); n != hotTracked {
-		t.Errorf("%d keys are counted", n)
+		t.Errorf("%d keys are tracked, want %d", n, hotTracked)
 	}
 	if found := h.Top(now); string(found[0].Key) != "hot" || found[0].Writes < 10_000*hotEvery*.9 {
-		t.Errorf("Top()[0] = %+v, want the key hot with at least 90%% of its writes", found[0])
+		t.Errorf(`Top()[0] = %+v, want the key "hot" with at least 90%% of its writes`, found[0])
 	}
 }
 
@@ -32,6 +32,6 @@ func TestHotKeys_CountsNativeRequests(t *testing.T) {
 		h.NoteRequest(&wire.Request{Op: wire.OpGet, Body: []byte("k")}, now)
 	}
 	if found := h.Top(now); len(found) != 1 || string(found[0].Key) != "k" || found[0].Reads == 0 {
-		t.Errorf("Top() = %+v, want only the key k, with reads", found)
+		t.Errorf(`Top() = %+v, want only the key "k", with a nonzero read rate`, found)
 	}
 }

@@ -15,9 +15,9 @@ func TestTracer_SamplesOneInSoManyCommands(t *testing.T) {
 		}
 	}
 	if traced != 10 || !tr.Wants(nil, 1, 2*SlowAfter) {
-		t.Errorf("%d of 100 are traced", traced)
+		t.Errorf("traced %d of 100 fast commands, want 10, and want every slow command traced", traced)
 	}
 	if off := (*Tracer)(nil); off.Wants(nil, 1, 2*SlowAfter) {
-		t.Error("a server without a collector makes spans")
+		t.Error("Wants() on a nil Tracer = true, want false")
 	}
 }

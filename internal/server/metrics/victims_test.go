@@ -39,7 +39,8 @@ func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 		for stall := range stalls {
 			isCause := func(c LoggedCommand) bool { return c.Command == fmt.Sprint("cause", stall) }
 			if !slices.ContainsFunc(log.Notable(16), isCause) {
-				t.Errorf("a log of %d commands has lost the cause of stall %d", most, stall)
+				t.Errorf("with a limit of %d entries, Notable(16) omits the cause of stall %d, "+
+					"want it included", most, stall)
 			}
 		}
 	}
@@ -59,6 +60,6 @@ func TestSlowLog_NamesAScriptAtTheEndOfALongPipeline(t *testing.T) {
 	}
 	const want = "[pipeline digest 0 1 2 3 4 5 6 7 99 ... (more keys)]"
 	if got := fmt.Sprint(log.Commands()[0].Words()); got != want {
-		t.Errorf("the entry is %s, want %s", got, want)
+		t.Errorf("Words() = %s, want %s", got, want)
 	}
 }

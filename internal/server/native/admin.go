@@ -52,7 +52,7 @@ func servedByProxy(req *wire.Request) bool {
 func serveRouter(s *frontEnd, req *wire.Request) error {
 	var poll wire.RouterPoll
 	if err := json.Unmarshal(req.Body, &poll); err != nil {
-		return wire.NewError(wire.InvalidArgument, "the body of ROUTER is not valid: "+err.Error())
+		return wire.NewError(wire.InvalidArgument, "invalid body in ROUTER request: "+err.Error())
 	}
 	pending := s.async(func(ctx context.Context, w *resp.Writer) (err error) {
 		w.Buf, err = s.service.broadcaster.AnswerRouter(ctx, s.conn, &poll)

@@ -19,11 +19,11 @@ const (
 	backupsPerSession = 4
 )
 
-var errNoPartition = wire.NewError(wire.InvalidArgument, "there is no partition with this number")
+var errNoPartition = wire.NewError(wire.InvalidArgument, "no partition with this number exists")
 
 // errNotHereYet is returned for a partition that a recent split may have created. Its status tells
 // the client to retry.
-var errNotHereYet = wire.NewError(wire.Unavailable, "this node does not know the partition yet")
+var errNotHereYet = wire.NewError(wire.Unavailable, "this node has not learned about the partition yet")
 
 // serveBackup handles a BACKUP request. It runs on a separate goroutine, because the request may
 // have to write a partition to disk and because reads are rate-limited.
@@ -38,7 +38,8 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 	case beyond >= 0:
 		return errNoPartition
 	case s.backups >= backupsPerSession:
-		return wire.Errorf(wire.Busy, "a connection may have %d BACKUP requests in progress; wait for a reply",
+		return wire.Errorf(wire.Busy, "a connection may have at most %d BACKUP requests in progress; "+
+			"wait for a reply",
 			backupsPerSession)
 	}
 	flags := req.OpFlags

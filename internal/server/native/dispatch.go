@@ -183,7 +183,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 // errAskANode rejects snapshot, backup and admin requests on proxied connections, which present the
 // cluster as a single server. The value is shared and must not be modified.
 var errAskANode = wire.NewError(wire.Unsupported,
-	"a router or a Unix socket does not serve this operation: connect to the addr of a node instead")
+	"this operation is not available through a router or a Unix socket; connect to a node's addr instead")
 
 // async runs work on a new goroutine and defers the reply to the current request until it returns.
 // work appends the reply body to w.

@@ -49,7 +49,8 @@ func TestAccept_GoesOnAfterAFailure(t *testing.T) {
 		func(raw net.Conn, remote, local netip.AddrPort) {
 			served++
 			if raw != conn || remote != netip.AddrPortFrom(there, 2) || local != netip.AddrPortFrom(here, 1) {
-				t.Errorf("served %v from %s to %s", raw, remote, local)
+				t.Errorf("served connection %v from %s to %s, want the accepted connection from "+
+					"10.0.0.2:2 to 10.0.0.1:1", raw, remote, local)
 			}
 		})
 	if served != 1 {
@@ -59,7 +60,7 @@ func TestAccept_GoesOnAfterAFailure(t *testing.T) {
 	acceptAll(t.Context(), &listener{conn: odd}, slog.New(slog.DiscardHandler),
 		func(net.Conn, netip.AddrPort, netip.AddrPort) { served++ })
 	if served != 1 || !odd.closed {
-		t.Errorf("a connection that is none of TCP's: served %v, closed %v", served != 1, odd.closed)
+		t.Errorf("non-TCP connection: served = %v, closed = %v, want false, true", served != 1, odd.closed)
 	}
 }
 
@@ -68,15 +69,15 @@ func TestAccept_StoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 	cancel()
 	ln := &listener{failures: 1000}
 	if acceptAll(ctx, ln, slog.New(slog.DiscardHandler), nil); ln.failures == 0 {
-		t.Error("it has tried a thousand times")
+		t.Error("acceptAll retried 1000 times after its context was canceled, want it to return")
 	}
 }
 
 func TestStop_HurriesConnectionsThenCutsThemOff(t *testing.T) {
 	var none sync.WaitGroup
-	fail := func() { t.Error("waitEnded closed connections, although none was open") }
+	fail := func() { t.Error("waitEnded called a close function that should not have been needed") }
 	if err := waitEnded(t.Context(), &none, fail, fail); err != nil {
-		t.Errorf("nothing to wait for: %v", err)
+		t.Errorf("waitEnded with no connections = %v, want nil", err)
 	}
 
 	var running sync.WaitGroup
@@ -90,7 +91,7 @@ func TestStop_HurriesConnectionsThenCutsThemOff(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := waitEnded(ctx, &running, func() {}, running.Done); !errors.Is(err, context.Canceled) {
-		t.Errorf("cut off: %v", err)
+		t.Errorf("waitEnded with a canceled context = %v, want context.Canceled", err)
 	}
 }
 

@@ -92,11 +92,11 @@ func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
 		return 0, nil
 	case more > size:
 		return FailedBufferLimit, fmt.Errorf(
-			"replies that clients do not read use up buffer-limit or the memory budget (%d bytes)",
+			"unread replies have used up buffer-limit or the memory budget (%d bytes)",
 			o.Buffers.Capacity())
 	}
 	return FailedOutputLimit, fmt.Errorf(
-		"more replies wait than output-limit allows (%d bytes)", c.OutputLimit)
+		"unread replies exceed output-limit (%d bytes)", c.OutputLimit)
 }
 
 // backlog holds output that has not been sent to the client yet. It is a queue of chunks, so

@@ -18,26 +18,29 @@ func TestOutput_OnlyAPeerThatTakesNothingGetsALargerAllowance(t *testing.T) {
 	var r outputAllowance
 	for taken := range int64(100) {
 		if _, err := r.check(&o, taken+1); err != nil || r.size() != PauseOutput {
-			t.Fatalf("a slow reader has room for %d bytes, %v", r.size(), err)
+			t.Fatalf("slow reader: allowance = %d bytes, error = %v, want PauseOutput and no error", r.size(), err)
 		}
 	}
 	waited := time.Duration(0)
 	for _, want := range []int{2 << 20, 4 << 20, 8 << 20, 8 << 20} {
 		waited += r.nextCheck()
 		if _, err := r.check(&o, 100); err != nil || r.size() != want {
-			t.Fatalf("after %v of silence: %d bytes, %v; want %d", waited, r.size(), err, want)
+			t.Fatalf("after %v without reading: allowance = %d bytes, error = %v, want %d bytes and no error",
+				waited, r.size(), err, want)
 		}
 	}
 	if r.nextCheck() != lastCheckDelay {
-		t.Errorf("the last wait is %v", r.nextCheck())
+		t.Errorf("at output-limit, nextCheck() = %v, want %v", r.nextCheck(), lastCheckDelay)
 	}
 	if why, err := r.check(&o, 100); err == nil || why != FailedOutputLimit {
-		t.Errorf("at the limit: %v", err)
+		t.Errorf("after the grace period, check() = %v, %v, want FailedOutputLimit and an error", why, err)
 	}
 	r = outputAllowance{}
 	o.Buffers.Add(90 << 20)
 	r.check(&o, 0)
 	if why, err := r.check(&o, 0); r.size() != PauseOutput || err == nil || why != FailedBufferLimit {
-		t.Errorf("when others use most of the total: %d bytes, %v", r.size(), err)
+		t.Errorf("with scarce buffers, allowance = %d bytes and check() = %v, %v, want PauseOutput and "+
+			"FailedBufferLimit",
+			r.size(), why, err)
 	}
 }

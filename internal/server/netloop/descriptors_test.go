@@ -13,7 +13,7 @@ func TestDivideDescriptors_LeavesDescriptorsToTheRestOfTheProcess(t *testing.T) 
 		1_048_576: {1_048_576, 1_047_552, 128},
 	} {
 		if got := DivideDescriptors(limit); got != want {
-			t.Errorf("%d open files: %+v, want %+v", limit, got, want)
+			t.Errorf("DivideDescriptors(%d) = %+v, want %+v", limit, got, want)
 		}
 	}
 }

@@ -251,7 +251,7 @@ func (l *loop) serve() (owner bool) {
 	for !l.draining || len(l.conns)+len(l.lingering) > 0 {
 		n, err := l.poll(events)
 		if err != nil && !errors.Is(err, unix.EINTR) {
-			l.opts.Logger.Error("event loop ended", "err", os.NewSyscallError("epoll_wait", err))
+			l.opts.Logger.Error("event loop failed", "err", os.NewSyscallError("epoll_wait", err))
 			return true
 		}
 

@@ -42,7 +42,7 @@ func TestEventLoop_DoesNotAwaitTheLogWithoutHeldReplies(t *testing.T) {
 		}
 		l.awaitLog()
 		if l.awaits {
-			t.Error("the loop waits for a position that the log will never reach")
+			t.Error("awaitLog registered a callback although no reply is held, want none")
 		}
 	})
 }
@@ -60,7 +60,7 @@ func TestEventLoop_RunningOutOfDescriptorsPausesAccepting(t *testing.T) {
 	on(l, func() { l.pauseAccepting(unix.EMFILE) })
 	echoes(t, dial(t, addr)) // waits in the kernel's accept queue
 	if waited := time.Since(began); waited < acceptAgain/4 {
-		t.Errorf("accepted after %v, the pause is %v", waited, acceptAgain)
+		t.Errorf("the connection was served after %v, want a pause of about %v", waited, acceptAgain)
 	}
 }
 
@@ -76,14 +76,15 @@ func TestEventLoop_EndedLoopTakesNoMail(t *testing.T) {
 	if err := l.driver.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if l.post(func() { t.Error("ran") }) {
-		t.Error("an ended loop promises to run a function")
+	if l.post(func() { t.Error("a function passed to post ran after Stop") }) {
+		t.Error("post() after Stop = true, want false")
 	}
 	c.Close()
-	c.Do(func() { t.Error("ran") })
+	c.Do(func() { t.Error("a function passed to Do ran after Stop") })
 	c.Deliver(nil)
 	if l.wakeup != -1 || l.epoll != -1 || l.listener != -1 {
-		t.Error("a descriptor is still open")
+		t.Errorf("after Stop, the wakeup, epoll and listener descriptors are %d, %d and %d, want -1",
+			l.wakeup, l.epoll, l.listener)
 	}
 }
 

@@ -33,7 +33,7 @@ func (l *loop) wake() {
 	l.awake = true
 	one := [8]byte{1}
 	if _, errno := rawIO(unix.SYS_WRITE, int32(l.wakeup), one[:], 0); errno != 0 {
-		l.opts.Logger.Error("wake an event loop", "err", errno)
+		l.opts.Logger.Error("cannot wake an event loop", "err", errno)
 	}
 }
 

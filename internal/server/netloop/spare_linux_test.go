@@ -12,11 +12,11 @@ func TestEventLoop_KeepsTheLargeBuffersOfSeveralConnectionsWithinALimit(t *testi
 		kept := 0
 		for b := spare.take(); b != nil; b = spare.take() {
 			if kept += cap(b); len(b) != 0 {
-				t.Fatal("a spare buffer is not empty")
+				t.Fatalf("take() returned a buffer of length %d, want 0", len(b))
 			}
 		}
 		if kept != largeSpareBytes {
-			t.Errorf("%d bytes were kept, want %d", kept, largeSpareBytes)
+			t.Errorf("the pool retained %d bytes, want %d", kept, largeSpareBytes)
 		}
 	}
 }

@@ -34,6 +34,6 @@ func TestStream_SessionOfAClosedConnectionMayDeliverWhileItCompletes(t *testing.
 	select {
 	case <-done:
 	case <-time.After(time.Minute):
-		t.Fatal("the second result was not completed")
+		t.Fatal("timed out waiting for the second result to be completed")
 	}
 }

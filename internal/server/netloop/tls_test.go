@@ -84,7 +84,8 @@ func expect(t *testing.T, r io.Reader, want []byte) {
 	t.Helper()
 	got := make([]byte, len(want))
 	if n, err := io.ReadFull(r, got); err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("%d of %d bytes, equal: %v, error: %v", n, len(want), bytes.Equal(got, want), err)
+		t.Fatalf("read %d of %d bytes (contents match: %v, error: %v), want all bytes to match",
+			n, len(want), bytes.Equal(got, want), err)
 	}
 }
 
@@ -147,7 +148,7 @@ func TestTLS_SlowReaderGetsEverythingAndThenCloseNotify(t *testing.T) {
 		socket.SetDeadline(time.Now().Add(timeout))
 		expect(t, conn, data)
 		if n, err := conn.Read(data); n != 0 || err != io.EOF {
-			t.Errorf("%d more bytes, %v", n, err)
+			t.Errorf("Read() after all data = %d, %v, want 0, io.EOF", n, err)
 		}
 	})
 }
@@ -163,7 +164,8 @@ func TestTLS_StopSendsCloseNotifyAndEndsHandshakes(t *testing.T) {
 		go func() { stopped <- d.Stop(t.Context()) }()
 		const alertRecord = 5 + 2 + 1 + 16 // header, alert, content type, tag
 		if rest, err := io.ReadAll(socket); len(rest) != alertRecord || err != nil {
-			t.Errorf("%d bytes before the end, %v", len(rest), err)
+			t.Errorf("read %d bytes before EOF (error: %v), want an alert record of %d bytes",
+				len(rest), err, alertRecord)
 		}
 		socket.Close()
 		if err := <-stopped; err != nil {
@@ -182,7 +184,7 @@ func TestTLS_DamagedRecordEndsTheConnection(t *testing.T) {
 		socket.held[len(socket.held)-1]++
 		socket.Conn.Write(socket.held)
 		if out, err := io.ReadAll(conn); len(out) > 0 || err == nil || !strings.Contains(err.Error(), "bad record MAC") {
-			t.Errorf("the client read %q, %v, want no data and the alert bad record MAC", out, err)
+			t.Errorf(`the client read %q, %v, want no data and a "bad record MAC" alert`, out, err)
 		}
 	})
 }
@@ -354,8 +356,8 @@ func TestTLS_ProbeIsNotAFailedHandshake(t *testing.T) {
 			reset, fails bool
 		}{
 			{name: "a probe"},
-			{name: "a probe that ends with a reset", reset: true},
-			{name: "a part of a handshake", sends: "\x16\x03", fails: true},
+			{name: "a probe that closes with a reset", reset: true},
+			{name: "a partial handshake", sends: "\x16\x03", fails: true},
 			{name: "a client without TLS", sends: "PING\r\n", fails: true},
 		} {
 			socket := dial(t, addr)
@@ -366,7 +368,7 @@ func TestTLS_ProbeIsNotAFailedHandshake(t *testing.T) {
 			}
 			socket.Close()
 			if err := <-ended; (err != nil) != test.fails {
-				t.Errorf("%s: the session's failure is %v, want a failure: %v", test.name, err, test.fails)
+				t.Errorf("%s: session failure = %v, want failure: %v", test.name, err, test.fails)
 			}
 		}
 	})

@@ -18,12 +18,13 @@ func TestYielder_YieldsBeforeTheRuntimeInterferesAndNotMuchMoreOften(t *testing.
 				y.skip--
 			} else if y.due(now) {
 				if now-last < yieldEvery {
-					t.Fatalf("turns of %v: two yields within %v", turn, now-last)
+					t.Fatalf("with iterations of %v, two yields were %v apart, want at least yieldEvery",
+						turn, now-last)
 				}
 				last = now
 			}
 			if now-last >= preempted {
-				t.Fatalf("turns of %v: no yield for %v", turn, now-last)
+				t.Fatalf("with iterations of %v, there was no yield for %v, want less than 10ms", turn, now-last)
 			}
 		}
 	}

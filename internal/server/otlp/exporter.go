@@ -55,7 +55,7 @@ func New(o Options) (*Exporter, error) {
 	u, err := url.Parse(o.Endpoint)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isHTTP || u.Host == "" {
-		return nil, fmt.Errorf("%q is not the address of an OpenTelemetry collector, such as http://127.0.0.1:4318",
+		return nil, fmt.Errorf("invalid OpenTelemetry collector address %q: use a URL such as http://127.0.0.1:4318",
 			o.Endpoint)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -102,7 +102,7 @@ func (e *Exporter) run(ctx context.Context) {
 			e.dropped.Add(uint64(len(spans)))
 			if time.Since(warned) > warnEvery {
 				warned = time.Now()
-				e.o.Logger.Warn("the OpenTelemetry collector does not take traces",
+				e.o.Logger.Warn("cannot send traces to the OpenTelemetry collector",
 					"endpoint", e.endpoint.Redacted(), "error", err, "spans_lost", e.dropped.Swap(0))
 			}
 		}

@@ -91,7 +91,7 @@ func TestExporter_MissingCollectorHoldsNobodyUp(t *testing.T) {
 		e.Add(Span{})
 	}
 	if e.dropped.Load() == 0 {
-		t.Error("nothing is dropped")
+		t.Error("no spans were dropped although the collector hangs, want the overflow to be dropped")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -104,13 +104,13 @@ func TestExporter_OnlyTraceContextsAreRead(t *testing.T) {
 		"00-00000000000000000000000000000000-00f067aa0ba902b7-01",
 	} {
 		if p, err := ParseParent(text); err == nil {
-			t.Errorf("%q is %+v", text, p)
+			t.Errorf("ParseParent(%q) = %+v, want an error", text, p)
 		}
 	}
 	if p, err := ParseParent("01" + context1[2:] + "-later"); err != nil || !p.Sampled {
-		t.Errorf("a later version: %+v %v", p, err)
+		t.Errorf("ParseParent with version 01 and an extra field = %+v, %v, want a sampled parent", p, err)
 	}
 	if _, err := New(Options{Endpoint: "127.0.0.1:4318"}); err == nil {
-		t.Error("an address without http:// is taken")
+		t.Error("New accepted an endpoint without a scheme, want an error")
 	}
 }

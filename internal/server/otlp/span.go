@@ -32,7 +32,8 @@ type Parent struct {
 }
 
 // errTraceparent is returned for a malformed trace context.
-var errTraceparent = errors.New("not a trace context, such as 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
+var errTraceparent = errors.New("invalid trace context: expected a value such as " +
+	"00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
 
 // traceparent matches a traceparent header. Its groups capture the version, the trace-id, parent-id
 // and flags fields together, and any additional fields.

@@ -330,7 +330,7 @@ func (p *partitionRequest) giveUp(err *wire.Error) {
 // Errors for partition requests. The values are shared and must not be modified.
 var (
 	errLate       = wire.NewError(wire.Timeout, wire.Timeout.Description())
-	errUnanswered = wire.NewError(wire.UnknownOutcome, wire.UnknownText("the cluster has not answered"))
+	errUnanswered = wire.NewError(wire.UnknownOutcome, wire.UnknownText("the cluster did not respond"))
 )
 
 // retry passes the request to a worker, which continues in Run.

@@ -123,7 +123,7 @@ func (b *dividedBatch) complete(f *forwardedRequest) {
 
 // errSubBatchReply is returned if a node's reply to a sub-batch is malformed. The value is shared
 // and must not be modified.
-var errSubBatchReply = wire.NewError(wire.Internal, "a node sent an invalid reply to a part of the batch")
+var errSubBatchReply = wire.NewError(wire.Internal, "a node sent an invalid reply for part of the batch")
 
 // decode parses the reply to sub-batch s and stores each item's result in b.results.
 func (b *dividedBatch) decode(s *subBatch, body []byte) error {

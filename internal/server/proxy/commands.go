@@ -188,7 +188,8 @@ func completeWithReply(f *forwardedRequest) { setReply(f.clientReply.W, f.parts[
 // errQueryTimeout is returned for a search that exceeds request-timeout. The value is shared and
 // must not be modified.
 var errQueryTimeout = resp.Err(
-	"Timeout limit was reached: the router's request-timeout has ended the query, whatever its TIMEOUT is")
+	"Timeout limit was reached: the query exceeded the router's request-timeout, which applies " +
+		"regardless of its TIMEOUT")
 
 // completeQuery is like completeWithReply, but for a search, which may still have been running when
 // its deadline passed. It avoids the error codes CLUSTERDOWN, LOADING and TRYAGAIN, because client

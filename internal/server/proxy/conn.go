@@ -153,7 +153,7 @@ func (c *ConnBackend) Admit(r *request.Request) error {
 // errTooManyRequests rejects a native request when all max-requests slots are in use. The value is
 // shared and must not be modified.
 var errTooManyRequests = wire.NewError(wire.Busy,
-	"as many requests as max-requests allows wait for the cluster; try again, or raise it")
+	"too many requests are waiting for the cluster; try again later, or raise max-requests")
 
 // Execute implements request.Backend. If a RESP request cannot be forwarded yet, Execute returns
 // request.ErrProxyWaits in out, and the front end resubmits the request later. A native request

@@ -71,7 +71,7 @@ func (d dialed) View(ctx context.Context) (*View, error) {
 	}
 	offer, ok := d.Offer()
 	if !ok {
-		return nil, errors.New("no node is connected")
+		return nil, errors.New("no connection to any node")
 	}
 	firsts := make([]uint16, len(t.Partitions))
 	for p, part := range t.Partitions {

@@ -16,7 +16,7 @@ import (
 // errSkipped is the reply to a command that follows a failed command in the same scope. The value
 // is shared and must not be modified.
 var errSkipped = wire.NewError(wire.Unavailable,
-	"an earlier command of this pipeline has failed, so this one was not executed")
+	"an earlier command in this pipeline failed, so this command was not executed")
 
 // kindSet is a set of command.PushKind values, stored as a bit mask.
 type kindSet uint8

@@ -16,7 +16,7 @@ func TestFunctionStats_HidesTheArgumentsOfACall(t *testing.T) {
 	} {
 		got := withoutArguments([]byte(strings.ReplaceAll(stats, " ", "\r\n")))
 		if got := strings.ReplaceAll(string(got), "\r\n", " "); got != want {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("withoutArguments(%q) = %q, want %q", stats, got, want)
 		}
 	}
 }

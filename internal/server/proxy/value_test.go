@@ -69,11 +69,11 @@ func TestReply_EveryReplyOfANodeIsMeasuredRight(t *testing.T) {
 		drawValue(t, &w, 3)
 		behind := rapid.SliceOfN(rapid.Byte(), 0, 5).Draw(t, "behind")
 		if n, ok := valueBytes(append(bytes.Clone(w.Buf), behind...)); !ok || n != len(w.Buf) {
-			t.Fatalf("%q takes %d bytes (%v), not %d", w.Buf, n, ok, len(w.Buf))
+			t.Fatalf("valueBytes(%q + trailing bytes) = %d, %v; want %d, true", w.Buf, n, ok, len(w.Buf))
 		}
 		cut := rapid.IntRange(0, len(w.Buf)-1).Draw(t, "cut")
 		if n, ok := valueBytes(w.Buf[:cut]); ok && n > cut {
-			t.Fatalf("%q takes %d bytes", w.Buf[:cut], n)
+			t.Fatalf("valueBytes(%q) = %d, want at most %d", w.Buf[:cut], n, cut)
 		}
 	})
 }
@@ -84,16 +84,16 @@ func TestReply_MalformedRepliesAreRefused(t *testing.T) {
 		"*1000000\r\n:1\r\n", "%1\r\n:1\r\n", "$a\r\n", strings.Repeat("*1\r\n", 100_000),
 	} {
 		if n, ok := valueBytes([]byte(bad)); ok {
-			t.Errorf("%q is taken for a value of %d bytes", bad, n)
+			t.Errorf("valueBytes(%q) = %d, true; want it to be rejected", bad, n)
 		}
 	}
 	for _, bad := range []string{"", ":", ":1", ":x\r\n", "+1\r\n", ":1\r\n:2\r\n", ":9223372036854775808\r\n"} {
 		if n, ok := intReply([]byte(bad)); ok {
-			t.Errorf("%q is taken for the integer %d", bad, n)
+			t.Errorf("intReply(%q) = %d, true; want it to be rejected", bad, n)
 		}
 	}
 	if n, ok := intReply([]byte(":-9223372036854775808\r\n")); !ok || n != math.MinInt64 {
-		t.Error("the least integer is refused")
+		t.Errorf("intReply(MinInt64) = %d, %v; want MinInt64, true", n, ok)
 	}
 }
 
@@ -109,15 +109,15 @@ func FuzzReplyValue(f *testing.F) {
 		n, ok := valueBytes(data)
 		runtime.ReadMemStats(&after)
 		if ok && (n < 3 || n > len(data)) {
-			t.Fatalf("%q takes %d bytes of %d", data, n, len(data))
+			t.Fatalf("valueBytes(%q) = %d, want between 3 and %d", data, n, len(data))
 		}
 		// TotalAlloc covers the whole process, so leave some slack for other goroutines.
 		if spent := after.TotalAlloc - before.TotalAlloc; spent > 64<<10 {
-			t.Fatalf("%d bytes allocated", spent)
+			t.Fatalf("valueBytes allocated %d bytes, want at most 64 KiB", spent)
 		}
 		intReply(data)
 		if elements, ok := request.Elements(data, -1); ok && 3*len(elements) >= len(data) {
-			t.Fatalf("%q has %d elements in %d bytes", data, len(elements), len(data))
+			t.Fatalf("Elements(%q) returned %d elements, more than fit in %d bytes", data, len(elements), len(data))
 		}
 	})
 }

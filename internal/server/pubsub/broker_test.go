@@ -31,18 +31,18 @@ func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 	}
 	payload := []byte("1")
 	if n := b.Publish(Channel, []byte("a"), payload, 0); n != 2 {
-		t.Errorf("%d receivers", n)
+		t.Errorf("Publish(Channel) = %d receivers, want 2", n)
 	}
 	payload[0] = 'x' // Publish must have copied the payload
 	if n := b.Publish(Sharded, []byte("a"), []byte("2"), 0); n != 1 {
-		t.Errorf("%d receivers", n)
+		t.Errorf("Publish(Sharded) = %d receivers, want 1", n)
 	}
 	if got, want := fmt.Sprint(c.got), "[0 a a=1 1 a* a=1 2 a a=2]"; got != want {
-		t.Errorf("%s, want %s", got, want)
+		t.Errorf("received messages = %s, want %s", got, want)
 	}
 	b.Unsubscribe(Channel, "a", c)
 	if n := b.Publish(Channel, []byte("a"), nil, 0); n != 1 || b.Count(Channel, "a") != 0 || len(b.topics[Channel]) != 0 {
-		t.Errorf("%d receivers after the end of a subscription", n)
+		t.Errorf("after Unsubscribe, Publish = %d receivers; want 1, and the channel to be removed", n)
 	}
 }
 
@@ -74,6 +74,6 @@ func TestBroker_SubscribersChangeWhileMessagesArePublished(t *testing.T) {
 	}
 	work.Wait()
 	if len(stays.got) != messages {
-		t.Errorf("got %d of %d messages", len(stays.got), messages)
+		t.Errorf("permanent subscriber received %d messages, want %d", len(stays.got), messages)
 	}
 }

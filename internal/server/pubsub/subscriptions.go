@@ -22,7 +22,7 @@ const (
 // Errors returned by the subscribe commands. They are shared and must not be modified.
 var (
 	errTooManySubscriptions = resp.Errf(
-		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
+		"too many subscriptions: a client's subscriptions may use at most %d MiB", maxSubscriptionBytes>>20)
 	errBufferLimit = resp.NewError("OOM", "more subscriptions would exceed buffer-limit or the memory budget")
 	errRouter      = resp.Err(
 		"a router serves this subscription only when all nodes run release 0.4.0 or later: subscribe at a node")

@@ -55,7 +55,7 @@ func testHub(t *testing.T, node Node, cluster Cluster) *Hub {
 	t.Cleanup(func() {
 		h.Close()
 		if buffers.Used() != 0 {
-			t.Errorf("%d bytes stay charged", buffers.Used())
+			t.Errorf("%d bytes are still charged after Close, want 0", buffers.Used())
 		}
 	})
 	return h
@@ -97,7 +97,7 @@ func (c *testConn) expect(want string) {
 	}
 	c.w.Buf = nil
 	if strings.Join(got, " ") != want {
-		c.t.Fatalf("%q, want %q", got, want)
+		c.t.Fatalf("replies and invalidations = %q, want %q", got, want)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestRequest_IsNotOvertakenByAnInvalidation(t *testing.T) {
 		change(h, "b", uint64(2+i))
 	}
 	if held := c.account.Held(); held > 2*maxInvalidationBytes {
-		t.Errorf("%d bytes wait", held)
+		t.Errorf("delayed invalidations use %d bytes, want at most 2*maxInvalidationBytes", held)
 	}
 	c.finish(r, "b")
 	c.expect("value-of-b _")
@@ -226,7 +226,7 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 		c.StopTracking()
 		time.Sleep(2 * feedLifetime)
 		if n := first.feeds.active.Load() + second.feeds.active.Load(); n != 0 {
-			t.Errorf("%d feeds record for nobody", n)
+			t.Errorf("%d feeds are still recording after the last client left, want 0", n)
 		}
 	})
 }
@@ -271,7 +271,7 @@ func TestTracker_LeavesNoOldValueInACacheBesideAWriter(t *testing.T) {
 		writer.Wait()
 		receive()
 		if cached != "none" && cached != fmt.Sprint(version) {
-			t.Fatalf("the cache has version %s, the store has %d", cached, version)
+			t.Fatalf("cached version = %s, want none or the current version %d", cached, version)
 		}
 	}
 }

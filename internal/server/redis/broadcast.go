@@ -263,7 +263,7 @@ func (s *Service) askUntilDown(ctx context.Context, node proxy.Member, req *wire
 func (s *Service) executeHere(_ context.Context, proto int, args [][]byte) ([]byte, error) {
 	spec, err := s.Commands.Resolve(args)
 	if err != nil || !s.IsBroadcast(spec) {
-		return []byte("-ERR this version does not know the command\r\n"), nil
+		return []byte("-ERR this version does not support the command\r\n"), nil
 	}
 	w := resp.Writer{Proto: proto}
 	s.broadcasts[spec.FullName()].here(s, &w, args)
@@ -313,7 +313,7 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 	var problems []string
 	if s.HasNode() && s.HasProxy() && to&(nodesOnly|bestEffort) == 0 {
 		for _, name := range s.missedRouters(ctx) {
-			problems = append(problems, "router "+name+": it does not reach this node")
+			problems = append(problems, "router "+name+": it is not connected to this node")
 		}
 	}
 	recipients := len(all) + len(problems)

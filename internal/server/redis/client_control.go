@@ -179,7 +179,7 @@ func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error)
 }
 
 // errNoDebugger is the reply to SCRIPT DEBUG YES.
-var errNoDebugger = resp.Err("there is no debugger for scripts")
+var errNoDebugger = resp.Err("script debugging is not supported")
 
 func handleScriptDebug(s *frontEnd, cmd call) {
 	switch strings.ToLower(string(cmd.args[2])) {

@@ -40,11 +40,13 @@ func TestClusterShards_ShareOutSlotsAndNodes(t *testing.T) {
 				for slot := int(r.first); slot <= int(r.last); slot++ {
 					p := &topology.Partitions[slots.OfSlot(uint16(slot))]
 					if covered[slot] || (p.Leader != s.master && (p.Leader != wire.NoLeader || p.Replicas[0] != s.master)) {
-						t.Fatalf("slot %d of %+v: master %d, covered before: %v", slot, p, s.master, covered[slot])
+						t.Fatalf("slot %d of partition %+v: shard master = %d, already covered = %v; want "+
+							"one shard, whose master is the leader", slot, p, s.master, covered[slot])
 					}
 					for _, n := range s.replicas {
 						if !slices.Contains(p.Replicas, n) {
-							t.Fatalf("slot %d of %+v: node %d has no copy", slot, p, n)
+							t.Fatalf("slot %d of partition %+v: the shard lists node %d, which "+
+								"is not a replica", slot, p, n)
 						}
 					}
 					covered[slot] = true
@@ -52,7 +54,7 @@ func TestClusterShards_ShareOutSlotsAndNodes(t *testing.T) {
 			}
 		}
 		if slot := slices.Index(covered[:], false); slot >= 0 {
-			t.Fatalf("slot %d is in no shard", slot)
+			t.Fatalf("slot %d is not covered by any shard", slot)
 		}
 	})
 }

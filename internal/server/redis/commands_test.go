@@ -48,7 +48,7 @@ func TestHello_SaysWhatItAsksFor(t *testing.T) {
 			got = err.Error()
 		}
 		if got != want {
-			t.Errorf("%q: got %q, want %q", line, got, want)
+			t.Errorf("parseHello(%q) = %q, want %q", line, got, want)
 		}
 	}
 }
@@ -56,10 +56,10 @@ func TestHello_SaysWhatItAsksFor(t *testing.T) {
 func TestAuth_LimitedLoginIsToldWhenToTryAgain(t *testing.T) {
 	limited := fmt.Errorf("login: %w", &auth.LimitedError{RetryAfter: 1500 * time.Millisecond})
 	if got := loginError(limited).Error(); !strings.HasSuffix(got, "try again in 2 s") {
-		t.Errorf("got %q", got)
+		t.Errorf("loginError(rate limited) = %q, want a hint to try again in 2 s", got)
 	}
 	if got := loginError(errors.New("any other")); got != errWrongPassword {
-		t.Errorf("got %v, want that of a wrong password", got)
+		t.Errorf("loginError(other error) = %v, want errWrongPassword", got)
 	}
 }
 
@@ -81,7 +81,7 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 			got = err.Error()
 		}
 		if got != want {
-			t.Errorf("%q: got %q, want %q", line, got, want)
+			t.Errorf("ParseScan(%q) = %q, want %q", line, got, want)
 		}
 	}
 	for line, good := range map[string]bool{"FLUSHALL": true, "FLUSHALL async": true, "FLUSHALL SYNC": true, "FLUSHALL now": false, "FLUSHALL sync sync": false} {
@@ -99,7 +99,7 @@ func TestReadLevels_AreNamedByTheWordsThatChooseThem(t *testing.T) {
 		}
 		r, err := parseReadLevel(argsOf(line))
 		if err != nil || r.Level != level || "VEGA CONSISTENCY "+r.String() != line {
-			t.Errorf("%q: got %v, %v", line, r, err)
+			t.Errorf("parseReadLevel(%q) = %v, %v, want level %v and no error", line, r, err, level)
 		}
 	}
 	for _, line := range []string{
@@ -107,7 +107,7 @@ func TestReadLevels_AreNamedByTheWordsThatChooseThem(t *testing.T) {
 		"VEGA CONSISTENCY bounded 3600001", "VEGA CONSISTENCY bounded x",
 	} {
 		if r, err := parseReadLevel(argsOf(line)); err == nil {
-			t.Errorf("%q is taken as %v", line, r)
+			t.Errorf("parseReadLevel(%q) = %v, want an error", line, r)
 		}
 	}
 }
@@ -129,13 +129,13 @@ func TestInfo_HasTheSectionsThatWereAskedFor(t *testing.T) {
 		"INFO default more": text("One", "Two", "More"),
 	} {
 		if got := reply(func(w *resp.Writer) { writeInfo(w, argsOf(line), infoView{}, sections) }); got != want {
-			t.Errorf("%q: got %q, want %q", line, got, want)
+			t.Errorf("writeInfo(%q) = %q, want %q", line, got, want)
 		}
 	}
 	var b infoText
 	b.Add("on", true, "n", 7)
 	if got, want := b.String(), "on:1\r\nn:7\r\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("infoText.String() = %q, want %q", got, want)
 	}
 }
 
@@ -150,6 +150,6 @@ func TestConfigGet_MatchesInAnyCase(t *testing.T) {
 	}
 	got := reply(func(w *resp.Writer) { writeSettings(w, parameters(matchSettings(argsOf("CONFIG GET ADDR fs*")))) })
 	if want := "*4\r\n$4\r\naddr\r\n$1\r\nv\r\n$5\r\nfsync\r\n$1\r\nv\r\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("reply to CONFIG GET = %q, want %q", got, want)
 	}
 }

@@ -13,8 +13,9 @@ import (
 
 var (
 	errRouterSettings = resp.Errf(
-		"the settings of a router can only be changed at its start: see vega-router --help")
-	errRequirePassForwarded = resp.Err("requirepass can only be set by a Redis client of a node")
+		"a router's settings can only be changed at startup: see vega-router --help")
+	errRequirePassForwarded = resp.Err("requirepass can only be set by a Redis client that is connected " +
+		"directly to a node")
 )
 
 // acceptSettings applies the changes on a node. On a router, it only checks that the nodes would
@@ -106,6 +107,6 @@ func (s *Service) FollowEventsSetting() {
 	}
 	s.clusterEvents = letters
 	if err := s.changeSettings([]config.Pair{{Name: eventsSetting, Value: letters}}); err != nil {
-		s.Logger.Warn("the cluster's setting keyspace-events is not applied", "err", err)
+		s.Logger.Warn("failed to apply the cluster's keyspace-events setting", "err", err)
 	}
 }

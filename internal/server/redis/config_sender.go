@@ -80,7 +80,7 @@ const maxRounds = 8
 const maxRoundPause = 10 * time.Millisecond
 
 var errContended = resp.Errf(
-	"the nodes have different values, because other clients change the same setting; repeat the command")
+	"the nodes have different values because other clients are changing the same setting; retry the command")
 
 // setUntilEqual sends the CONFIG SET in args to all nodes, and retries until they all have the same
 // values. Concurrent changes from two processes can reach the nodes in different orders and leave
@@ -129,7 +129,7 @@ func (x *settingsSender) sendError(cause *resp.Error) *resp.Error {
 	if !x.service.HasNode() {
 		return cause
 	}
-	return resp.Errf("some nodes may have executed the command, but a request to the others has failed (%s)",
+	return resp.Errf("some nodes may have executed the command, but the request to the others failed (%s)",
 		cause.Text)
 }
 

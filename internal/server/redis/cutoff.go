@@ -29,7 +29,7 @@ import (
 // commands time out just before that point, and a Celery worker exits after a single error.
 const suspectAfter = 2 * time.Second
 
-var errCutOff = wire.NewError(wire.Unavailable, "this server is cut off from its cluster: see /readyz")
+var errCutOff = wire.NewError(wire.Unavailable, "this server is isolated from its cluster: see /readyz")
 
 // isIsolated reports whether this server has been unable to reach any working leader for several
 // seconds.
@@ -124,10 +124,10 @@ func (s *Service) CloseWaitingClients() {
 				s.closeIfWaiting(conn)
 			}
 		case cutOff:
-			s.Logger.Warn("this server is cut off from its cluster, so it closes the connections that it " +
+			s.Logger.Warn("this server is isolated from its cluster and is closing the connections that it " +
 				"cannot serve: see /readyz")
 		case wasCutOff:
-			s.Logger.Info("this server reaches its cluster again")
+			s.Logger.Info("this server can reach its cluster again")
 		}
 		wasCutOff = cutOff
 	}

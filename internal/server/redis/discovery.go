@@ -23,9 +23,10 @@ const (
 )
 
 var (
-	errOnlyDiscovery = resp.Err("unknown command at sentinel-addr, which only helps clients to find the master: " +
-		"send it to the address from SENTINEL GET-MASTER-ADDR-BY-NAME")
-	errEventChannels = resp.Errf("a client of sentinel-addr may have %d subscriptions of up to %d bytes",
+	errOnlyDiscovery = resp.Err("unknown command at sentinel-addr, which only helps clients find the " +
+		"master: send it to the address returned by SENTINEL GET-MASTER-ADDR-BY-NAME")
+	errEventChannels = resp.Errf("a client of sentinel-addr may have at most %d subscriptions, with names "+
+		"of up to %d bytes",
 		maxEventChannels, maxEventChannelName)
 )
 

@@ -37,9 +37,9 @@ const (
 
 // errReplica is the reply to a plain SYNC. redis-cli --cluster backup sends that command to every
 // primary, and each of the resulting files would contain the whole cluster's data.
-var errReplica = resp.Err("SYNC is only for redis-cli --rdb of version 6.2 or later. " +
-	"Instead of --cluster backup, use --rdb at one node: its file has the whole cluster. " +
-	"vega-client lead serves replicas")
+var errReplica = resp.Err("SYNC is supported only for redis-cli --rdb, version 6.2 or later. Instead of " +
+	"--cluster backup, run --rdb against one node, since its file contains the whole cluster. To serve " +
+	"replicas, use vega-client lead")
 
 // download holds a connection's snapshot download state. Only the session's goroutine may use it.
 type download struct {

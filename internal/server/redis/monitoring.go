@@ -110,8 +110,8 @@ func handleLatencyDoctor(s *frontEnd, _ call) {
 	}
 	last := &all[len(all)-1]
 	s.out.Verbatim("txt", fmt.Sprintf(
-		"Commands that have taken 100 ms or more: %d. The longest took %d ms. The last one was %s at %s"+
-			". Look at SLOWLOG GET, at the metrics of the log's fsyncs, and at docs/monitoring.md.",
+		"Commands that took 100 ms or more: %d. The longest took %d ms. The most recent was %s at %s. "+
+			"Check SLOWLOG GET and the log's fsync metrics, and see docs/monitoring.md.",
 		len(all), longest(all), last.Command, time.UnixMilli(last.At).UTC().Format(time.RFC3339)))
 }
 
@@ -176,14 +176,14 @@ func answerMemoryStats(s *Service, w *resp.Writer, _ question) {
 
 func answerMemoryDoctor(s *Service, w *resp.Writer, _ question) {
 	st := s.Local.Stats().Memory
-	text := fmt.Sprintf("The data takes %d bytes", st.UsedBytes)
+	text := fmt.Sprintf("The data uses %d bytes", st.UsedBytes)
 	switch {
 	case st.LimitBytes == 0:
-		text += ", and there is no limit: set memory-limit, so that the operating system does not end the server."
+		text += ", and there is no limit: set memory-limit so that the operating system does not kill the server."
 	case st.UsedBytes > st.LimitBytes/10*9:
 		text += ", more than 90 % of memory-limit: delete data, let it expire, or add memory or nodes."
 	default:
-		text += fmt.Sprintf(" of %d that memory-limit allows. Nothing needs to be done.", st.LimitBytes)
+		text += fmt.Sprintf(" of the %d that memory-limit allows. No action is needed.", st.LimitBytes)
 	}
 	w.Verbatim("txt", text)
 }

@@ -33,7 +33,7 @@ var (
 	errNoReplica = resp.NewError("NOGOODSLAVE", "No suitable replica to promote")
 	// errNoSentinel is returned when sentinel-names is empty. Disabling the command helps with
 	// tools that treat any server that replies to SENTINEL MASTERS as a sentinel.
-	errNoSentinel = resp.Err("unknown command 'sentinel': the setting sentinel-names is empty")
+	errNoSentinel = resp.Err("unknown command 'sentinel': the sentinel-names setting is empty")
 )
 
 func sentinelHandlers() map[string]handler {

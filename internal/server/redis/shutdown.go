@@ -53,7 +53,7 @@ func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 	case options["failover"] && !s.HasProxy():
 		return resp.Err("SHUTDOWN FAILOVER is only supported in cluster mode.")
 	case s.Shutdown == nil:
-		return resp.Err("this server is part of another program: only that program can stop it")
+		return resp.Err("this server is embedded in another program, and only that program can stop it")
 	case options["safe"] && !options["force"]:
 		t, _ := s.Local.Topology()
 		self, _ := s.Identity()

@@ -13,7 +13,7 @@ func TestShutdownSafe_DoesNotCountALearnerForTheMajority(t *testing.T) {
 	}
 	for node, want := range map[string]int{"first": 1, "second": 1, "learner": 0} {
 		if got := partitionsNeeding(topology, node); got != want {
-			t.Errorf("%d partitions need the node %s, want %d", got, node, want)
+			t.Errorf("partitionsNeeding(%q) = %d, want %d", node, got, want)
 		}
 	}
 }

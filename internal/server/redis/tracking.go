@@ -26,7 +26,8 @@ func handleTracking(s *frontEnd, cmd call) {
 		var options pubsub.TrackingOptions
 		options, err = pubsub.ParseTracking(cmd.args[3:], s.redirectTarget)
 		if err == pubsub.ErrNoRedirect && s.shared.HasProxy() {
-			err = resp.Err(err.Text + " at this node or router: connect both clients to the same one, or use RESP3")
+			err = resp.Err(err.Text + " on this node or router: connect both clients to the same " +
+				"server, or use RESP3")
 		}
 		if err != nil {
 			break

@@ -66,7 +66,7 @@ var (
 	errWatchInMulti        = resp.Err("WATCH inside MULTI is not allowed")
 	errExecAbort           = resp.NewError("EXECABORT", "Transaction discarded because of previous errors.")
 	errTransactionTooLarge = resp.Err("the transaction is too large: see max-query-bytes")
-	errTooManyWatched      = resp.Errf("too many watched keys: a connection may have %d", maxWatchedKeys)
+	errTooManyWatched      = resp.Errf("too many watched keys: a connection may watch at most %d", maxWatchedKeys)
 )
 
 // memoryOf returns the number of bytes needed to store a copy of args.

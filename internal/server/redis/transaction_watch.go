@@ -22,7 +22,7 @@ import (
 // errWatchLost replaces a redirection for a command between WATCH and MULTI. It uses an error code
 // that no client retries automatically.
 var errWatchLost = resp.Err(
-	"the leader of the watched keys has changed, and nothing was executed: begin again with WATCH")
+	"the leader of the watched keys has changed, and nothing was executed: start again with WATCH")
 
 // redirects reports whether an error code causes cluster clients to retry the request
 // automatically.

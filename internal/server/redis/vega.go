@@ -89,7 +89,7 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 	level, ok := wire.LevelOf(strings.ToLower(string(args[2])))
 	if !ok {
 		return r, resp.Errf(
-			"unknown level '%.50s': linearizable, lease, session, bounded <ms>, local or default", args[2])
+			"unknown level '%.50s': use linearizable, lease, session, bounded <ms>, local or default", args[2])
 	}
 	r.Level = level
 	if len(args) != 3+boolToInt(level == wire.Bounded) { // only the bounded level takes an argument
@@ -98,7 +98,7 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 	if level == wire.Bounded {
 		ms, ok := resp.ParseInt(args[3])
 		if !ok || ms < 0 || ms > maxReadAgeMs {
-			return r, resp.Errf("the age is not a number of milliseconds up to %d", maxReadAgeMs)
+			return r, resp.Errf("the age must be between 0 and %d milliseconds", maxReadAgeMs)
 		}
 		r.MaxAgeMs = uint64(ms)
 	}

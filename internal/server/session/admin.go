@@ -50,7 +50,8 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 func (s *Shared) SlowRequests(ctx context.Context, user *auth.User) (all wire.SlowRequests, err error) {
 	switch {
 	case !user.May(auth.SlowLog):
-		return all, wire.NewError(wire.PermissionDenied, "slow requests need the permission to run SLOWLOG GET")
+		return all, wire.NewError(wire.PermissionDenied, "viewing slow requests requires permission to "+
+			"run SLOWLOG GET")
 	case s.CollectSlow != nil:
 		all = s.CollectSlow(ctx)
 	case s.Cluster == nil:

@@ -258,7 +258,7 @@ func (s *Shared) closeStalledReaders(now int64) {
 			// Subscribers share each message, so its memory is freed only when all the stalled
 			// subscribers have been closed.
 			s.Disconnect(ses, metrics.ClosedBufferLimit,
-				"the client has stopped reading its messages, and other clients need their memory")
+				"the client stopped reading its messages, and the memory is needed for other clients")
 		default:
 			stalled = append(stalled, reader{ses, ses.Account.Held()})
 		}
@@ -269,7 +269,7 @@ func (s *Shared) closeStalledReaders(now int64) {
 			return
 		}
 		s.Disconnect(r.session, metrics.ClosedBufferLimit,
-			"the client has stopped reading its replies, and other clients need their memory")
+			"the client stopped reading its replies, and the memory is needed for other clients")
 		lack -= r.bytes
 	}
 }

@@ -88,7 +88,7 @@ func (s *Shared) addSpare(ses *Session) {
 		idlest := slices.MinFunc(s.spares, func(a, b *Session) int {
 			return cmp.Compare(a.Status.LastActive.Load(), b.Status.LastActive.Load())
 		})
-		s.Disconnect(idlest, metrics.ClosedTooMany, "there is no memory for more connections")
+		s.Disconnect(idlest, metrics.ClosedTooMany, "not enough memory for more connections")
 	}
 	s.spares = append(s.spares, ses)
 }
@@ -117,15 +117,15 @@ func (s *Shared) MaxConnections(c *config.Server) int {
 // max-connections connections.
 func (s *Shared) CheckConnections(c *config.Server) {
 	if most := s.MaxConnections(c); most < c.MaxConnections {
-		s.Logger.Warn("max-connections is above what the limit on open files allows: "+
-			"raise the limit (ulimit -n, LimitNOFILE) or lower the setting",
+		s.Logger.Warn("max-connections exceeds the open file limit: raise the limit (ulimit -n, "+
+			"LimitNOFILE) or lower the setting",
 			"max_connections", c.MaxConnections, "open_files_limit", s.Descriptors.Limit, "connections_allowed", most)
 	}
 	// The default may not fit in a small container, but that is not a configuration mistake.
 	isDefault := c.MaxConnections == config.Default().MaxConnections
 	if most := s.connectionsInPool(); most < int64(c.MaxConnections) && !isDefault {
-		s.Logger.Warn("max-connections is above what the memory for clients allows: "+
-			"raise buffer-limit or the server's memory, or lower max-connections",
+		s.Logger.Warn("max-connections needs more memory than is available for clients: raise buffer-limit "+
+			"or the server's memory, or lower max-connections",
 			"max_connections", c.MaxConnections, "buffer_limit", c.BufferLimit, "connections_allowed", most)
 	}
 }

@@ -36,7 +36,7 @@ func TestClose_FreesTheBuffersOfASessionThatIsStillReferredTo(t *testing.T) {
 	runtime.GC()
 	for name, buf := range buffers {
 		if buf.Value() != nil {
-			t.Errorf("%s is still in memory", name)
+			t.Errorf("%s is still reachable after Close, want it garbage collected", name)
 		}
 	}
 	runtime.KeepAlive(late)

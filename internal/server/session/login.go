@@ -161,7 +161,7 @@ func (s *Shared) noteLockout(addr netip.Addr, report bool) {
 	s.Counters.AuthLockouts.Add(1)
 	if report {
 		s.Logger.Warn("an address is locked out after too many failed logins (auth-failures-per-minute): "+
-			"ACL LOG names the users", "address", addr)
+			"see ACL LOG for the user names", "address", addr)
 	}
 }
 
@@ -184,8 +184,8 @@ func (l *Login) LogIn(user *auth.User) {
 }
 
 // Revoked is the reason that is logged when CloseRevoked closes a connection.
-const Revoked = "the user was removed, has lost the right to a subscription, " +
-	"or has changed while this server was cut off"
+const Revoked = "the user was removed, lost permission for a subscription, or was changed while this " +
+	"server was isolated"
 
 // CloseRevoked closes every connection whose login has been revoked, or whose user is no longer
 // permitted one of its subscriptions. It skips connections that are in the middle of changing

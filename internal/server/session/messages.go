@@ -66,7 +66,7 @@ func (m *UnreadMessages) exhaustsBuffers(backlog int64, size int) bool {
 	return backlog > shared.Buffers.RequestCapacity()/2 || (socketIsFull && shared.excess() > 0)
 }
 
-const slowSubscriber = "the client leaves 32 MiB of messages unread (SUBSCRIBE, MONITOR or CLIENT TRACKING)"
+const slowSubscriber = "the client has 32 MiB of unread messages (SUBSCRIBE, MONITOR or CLIENT TRACKING)"
 
 // Dequeue undoes the accounting done by Queue.
 func (m *UnreadMessages) Dequeue(size, memory int) {

@@ -14,7 +14,7 @@ type OutputError struct {
 }
 
 func (e *OutputError) Error() string {
-	return e.text + ": read replies while you send, or send fewer commands at once"
+	return e.text + ": read replies while sending commands, or use shorter pipelines"
 }
 
 // ChargeOutput changes the charge for a piece of unsent output from *held to now bytes, and stores

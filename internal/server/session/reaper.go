@@ -28,7 +28,7 @@ const refusedTimeout = 5 * time.Second
 func (s *Shared) refuse(remote netip.AddrPort, reason metrics.CloseReason) []byte {
 	count := s.Counters.Closed[reason].Add(1)
 	if _, ok := s.refusalLog.MayLog(s.NowMs()); ok {
-		s.Logger.Warn("connections refused", "reason", reason.String(), "remote", remote, "refused_so_far", count)
+		s.Logger.Warn("connections rejected", "reason", reason.String(), "remote", remote, "refused_so_far", count)
 	}
 	if reason == metrics.ClosedShutdown {
 		return []byte("-ERR the server is shutting down\r\n")
@@ -98,7 +98,7 @@ func (s *Shared) Reap(ses *Session, now int64) {
 	case m.working.Load(): // the client is waiting for the server, so no timeout applies
 		m.LastActive.Store(now)
 	case over(m.frameSince.Load(), c.FrameTimeout):
-		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not complete in time (frame-timeout)")
+		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not fully received in time (frame-timeout)")
 	case m.refused.Load() && over(m.OutSince.Load(), refusedTimeout):
 		if !ses.Disconnecting.Swap(true) {
 			ses.Link.Disconnect() // already counted and logged

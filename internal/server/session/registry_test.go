@@ -21,7 +21,7 @@ func TestRegistry_EnforcesItsLimits(t *testing.T) {
 		created := false
 		got, refused := d.Admit(from, 3, 2, func() *Session { created = true; return ses })
 		if refused != want || created != (want == metrics.ClosedNot) || created != (got == ses) {
-			t.Fatalf("Admit(%s) = %p, %q (created: %v), want the reason %q", from, got, refused, created, want)
+			t.Fatalf("Admit(%s) = %p, %q (created: %v), want reason %q", from, got, refused, created, want)
 		}
 		return ses
 	}
@@ -51,7 +51,7 @@ func TestRegistry_EnforcesItsLimits(t *testing.T) {
 		}
 	}
 	if len(d.perAddress) != 0 || len(d.Open()) != 0 {
-		t.Errorf("the registry still counts %v after all connections have left", d.perAddress)
+		t.Errorf("per-address counts = %v after all connections left, want an empty registry", d.perAddress)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestRegistry_AdmitsAllConnectionsWithoutLimits(t *testing.T) {
 	d := newRegistry()
 	for i := range 1000 {
 		if _, refused := d.Admit(here, 0, 0, func() *Session { return new(Session) }); refused != metrics.ClosedNot {
-			t.Fatalf("Admit refused connection %d with %q, want no limit", i, refused)
+			t.Fatalf("Admit rejected connection %d with %q, want no limit", i, refused)
 		}
 	}
 }
@@ -73,6 +73,6 @@ func TestAccept_RefusalsAreLoggedOncePerSecond(t *testing.T) {
 		}
 	}
 	if logged != 3 {
-		t.Errorf("logged %d times in 2.5 s, want 3", logged)
+		t.Errorf("logged %d rejections in 2.5 s, want 3", logged)
 	}
 }

@@ -107,7 +107,7 @@ func (s *Shared) watchRouter(ses *Session) {
 	defer cancel()
 	<-trusted.Done()
 	if !ses.Closed() && s.Ctx.Err() == nil {
-		s.Disconnect(ses, metrics.ClosedKilled, "the router has not confirmed a change of the users")
+		s.Disconnect(ses, metrics.ClosedKilled, "the router did not confirm a change to the users")
 		timeutil.Sleep(s.Ctx, expiredRouterTime)
 	}
 }
@@ -140,7 +140,8 @@ func (s *Shared) ConfirmUsers() (unconfirmed, stopped []string) {
 	}
 	unconfirmed = append(unconfirmed, s.routerConns.behind(revision)...)
 	if len(unconfirmed) > 0 || len(stopped) > 0 {
-		s.Logger.Warn("some servers have not confirmed the users", "servers", unconfirmed, "stopped", stopped)
+		s.Logger.Warn("some servers have not confirmed the change to the users",
+			"servers", unconfirmed, "stopped", stopped)
 	}
 	return unconfirmed, stopped
 }

@@ -56,10 +56,11 @@ func TestHyperLogLog_ValuesAndEstimatesAreThoseOfRedis(t *testing.T) {
 		added = test.elements
 		digest := sha1.Sum(append(bytes.Clone(v[:offCount]), v[header:]...))
 		if got := hex.EncodeToString(digest[:6]); len(v) != test.bytes || got != test.digest {
-			t.Errorf("%d elements: %d bytes with the digest %s, want %d with %s", added, len(v), got, test.bytes, test.digest)
+			t.Errorf("%d elements: got %d bytes with digest %s, want %d bytes with digest %s",
+				added, len(v), got, test.bytes, test.digest)
 		}
 		if got := estimate(t, v); got != test.estimate {
-			t.Errorf("%d elements: the estimate is %d, want %d", added, got, test.estimate)
+			t.Errorf("%d elements: Count() = %d, want %d", added, got, test.estimate)
 		}
 	}
 }
@@ -79,7 +80,7 @@ func TestHyperLogLog_StandardErrorIsAsPromised(t *testing.T) {
 		sum += e * e
 	}
 	if got := math.Sqrt(sum / runs); got > 0.0081*1.2 {
-		t.Fatalf("the standard error is %.2f %%", got*100)
+		t.Fatalf("standard error = %.2f%%, want about 0.81%%", got*100)
 	}
 }
 
@@ -95,13 +96,14 @@ func TestMerge_IsTheValueOfAllElements(t *testing.T) {
 		x, _ := ranksOf(both)
 		y, _ := ranksOf(merged)
 		if *x != *y {
-			t.Errorf("%v: registers differ", sizes)
+			t.Errorf("sizes %v: Merge produced different registers than adding all elements to one value", sizes)
 		}
 		if estimate(t, a, b) != estimate(t, merged) {
-			t.Errorf("%v: the estimates differ", sizes)
+			t.Errorf("sizes %v: Count(a, b) differs from Count(Merge(a, b))", sizes)
 		}
 		if merged[offEncoding] != both[offEncoding] {
-			t.Errorf("%v: the encodings differ", sizes)
+			t.Errorf("sizes %v: encoding of the merged value = %d, want %d",
+				sizes, merged[offEncoding], both[offEncoding])
 		}
 	}
 }
@@ -118,7 +120,7 @@ func TestMerge_TakesTheHigherOfAnyTwoRanks(t *testing.T) {
 	}
 	for i := range registers {
 		if got := uint8(fourAt(merged, i&^3)>>(i%4*6)) & 63; got != max(a[i], b[i]) {
-			t.Fatalf("register %d is %d, want the higher of %d and %d", i, got, a[i], b[i])
+			t.Fatalf("register %d = %d, want max(%d, %d)", i, got, a[i], b[i])
 		}
 	}
 }
@@ -133,7 +135,7 @@ func TestAdd_NeverChangesItsArgument(t *testing.T) {
 			}
 		}
 		if !bytes.Equal(v, before) {
-			t.Errorf("a value with %d elements has changed", elements)
+			t.Errorf("Add modified its argument, a value with %d elements", elements)
 		}
 	}
 }
@@ -142,10 +144,10 @@ func TestHyperLogLog_StoredEstimateIsUsed(t *testing.T) {
 	v := add(t, New(), 0, 10)
 	copy(v[offCount:], []byte{42, 0, 0, 0, 0, 0, 0, 0})
 	if got := estimate(t, v); got != 42 {
-		t.Errorf("the estimate is %d, not the stored one", got)
+		t.Errorf("Count() = %d, want the cached estimate 42", got)
 	}
 	if got := estimate(t, add(t, v, 10, 20)); got != 20 {
-		t.Errorf("the estimate is %d after new elements, not 20", got)
+		t.Errorf("Count() after adding elements = %d, want 20", got)
 	}
 }
 
@@ -161,11 +163,11 @@ func FuzzDamagedValues(f *testing.F) {
 		}
 		added, changed, err := Add(v, element)
 		if err == nil && changed && Check(added) != nil {
-			t.Fatalf("adding to %q gives %q", v, added)
+			t.Fatalf("Add(%q) = %q, which fails Check", v, added)
 		}
 		merged, err := Merge(v)
 		if _, countErr := Count(v, v); (countErr == nil) != (err == nil) {
-			t.Fatalf("merge: %v, count: %v", err, countErr)
+			t.Fatalf("Merge error = %v, Count error = %v, want both or neither to fail", err, countErr)
 		}
 		if err != nil {
 			if !errors.Is(err, ErrDamaged) {
@@ -174,7 +176,7 @@ func FuzzDamagedValues(f *testing.F) {
 			return
 		}
 		if Check(merged) != nil {
-			t.Fatalf("merge gives %q", merged)
+			t.Fatalf("Merge() = %q, which fails Check", merged)
 		}
 	})
 }

@@ -99,7 +99,7 @@ func BenchmarkLoad(b *testing.B) {
 					return Each(func(e *store.Entry) error { n += len(e.Key); return nil }), nil
 				})
 				if err != nil || n != 16*benchEntries {
-					b.Fatalf("loaded %d entries with the error %v, want %d", n, err, 16*benchEntries)
+					b.Fatalf("loaded %d bytes of keys with error %v, want %d bytes", n, err, 16*benchEntries)
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchEntries, "ns/entry")

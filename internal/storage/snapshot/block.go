@@ -72,11 +72,12 @@ func decodeBlockHeader(b []byte) (blockHeader, error) {
 	case h.codec > codecS2:
 		return h, fmt.Errorf("unknown codec %d", h.codec)
 	case b[6] != 0 || b[7] != 0:
-		return h, fmt.Errorf("reserved bytes of the block header are % x", b[6:8])
+		return h, fmt.Errorf("reserved bytes in the block header are % x, want zeros", b[6:8])
 	case h.stored == 0 || h.stored > MaxBlockBytes || h.decoded == 0 || h.decoded > MaxBlockBytes:
-		return h, fmt.Errorf("block lengths %d and %d are outside 1 to %d", h.stored, h.decoded, MaxBlockBytes)
+		return h, fmt.Errorf("block lengths %d and %d are not both between 1 and %d",
+			h.stored, h.decoded, MaxBlockBytes)
 	case h.codec == codecStored && h.stored != h.decoded:
-		return h, fmt.Errorf("a stored block has lengths %d and %d", h.stored, h.decoded)
+		return h, fmt.Errorf("uncompressed block has stored length %d but decoded length %d", h.stored, h.decoded)
 	}
 	return h, nil
 }

@@ -50,14 +50,14 @@ func writeDuringShortage(t *testing.T, fs vfs.FS, spill store.Spill) (Info, erro
 		writeAll(1)
 		budget.AddTables(-budget.Size())
 		if saved := usage.Used() - usage.Data(); saved > 4<<20 {
-			t.Errorf("the view keeps %d bytes in memory, want at most 4 MiB", saved)
+			t.Errorf("the view holds %d bytes in memory, want at most 4 MiB", saved)
 		}
 	}}
 	view.SpillTo(spill)
 	info, err := Write(t.Context(), fs, "/", spillMeta, view, WriteOptions{Memory: usage})
 	view.Close()
 	if leaked := usage.Used() - usage.Data(); leaked > 32<<10 {
-		t.Errorf("the closed view keeps %d bytes", leaked)
+		t.Errorf("%d bytes are still in use after the view was closed, want at most 32 KiB", leaked)
 	}
 	return info, err
 }
@@ -84,7 +84,7 @@ func TestWrite_SpillsOldValuesWhenTheBudgetIsExhausted(t *testing.T) {
 			t.Errorf("the snapshot has %d old values (error: %v), want 4000", len(old), err)
 		}
 		if files, _ := fs.List("/"); len(files) != 1 {
-			t.Errorf("the directory has %v, want only the snapshot", files)
+			t.Errorf("directory contains %v, want only the snapshot", files)
 		}
 	})
 }
@@ -138,14 +138,14 @@ func TestCancelsViews_LastsOnlyUntilTheViewIsClosed(t *testing.T) {
 	usage.Discount(budget.Size()) // as if a view retained that much
 	view := table.NewView()
 	if usage.CancelsViews() {
-		t.Error("deletions wait for a view that cannot be cancelled")
+		t.Error("CancelsViews() = true for a view that cannot be canceled, want false")
 	}
 	view.AllowCancel()
 	if !usage.CancelsViews() {
-		t.Error("deletions do not wait for a view that has exhausted the budget")
+		t.Error("CancelsViews() = false for a cancelable view that exhausted the budget, want true")
 	}
 	view.Close()
 	if usage.CancelsViews() {
-		t.Error("deletions wait for a closed view")
+		t.Error("CancelsViews() = true after the view was closed, want false")
 	}
 }

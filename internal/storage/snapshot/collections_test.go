@@ -62,12 +62,13 @@ func TestCollections_ComeBackFromAFile(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 10), img)
 	if info.Entries != 10 || info.MaxKind != store.KindStream {
-		t.Errorf("%d entries, largest kind %d", info.Entries, info.MaxKind)
+		t.Errorf("Write reported %d entries with largest kind %d, want 10 entries and KindStream",
+			info.Entries, info.MaxKind)
 	}
 	_, err := Load(fs, info.Path, func(Meta) (Sink, error) { return back.LoadAll, nil })
 	check(t, err)
 	if back.Len() != 10 || back.Stats().Expiring != 10 {
-		t.Errorf("%d entries come back, %d of them expire", back.Len(), back.Stats().Expiring)
+		t.Errorf("loaded %d entries, %d with an expiry time; want 10 and 10", back.Len(), back.Stats().Expiring)
 	}
 	for name, kind := range collectionKinds {
 		for _, prefix := range []string{"large ", "small "} {
@@ -75,7 +76,8 @@ func TestCollections_ComeBackFromAFile(t *testing.T) {
 			collection(table, prefix+name, kind, func(c *store.Collection) { want = c.AppendTo(nil) })
 			collection(back, prefix+name, kind, func(c *store.Collection) {
 				if got := c.AppendTo(nil); !bytes.Equal(got, want) {
-					t.Errorf("%s: %d bytes with %d elements, want %d bytes", prefix+name, len(got), c.Len(), len(want))
+					t.Errorf("%s differs after loading: got %d bytes with %d elements, want %d bytes",
+						prefix+name, len(got), c.Len(), len(want))
 				}
 			})
 		}

@@ -43,7 +43,7 @@ func crashEverywhere(t *testing.T, setup func(vfs.FS), work func(vfs.FS) error, 
 	check(t, err)
 	cut("at the end")
 	if boundaries < 3 {
-		t.Errorf("only %d boundaries were seen", boundaries)
+		t.Errorf("saw %d crash points, want at least 3", boundaries)
 	}
 }
 
@@ -67,7 +67,7 @@ func loadNewest(t *testing.T, fs vfs.FS) (Loaded, []store.Entry) {
 	})
 	check(t, err)
 	if len(loaded[0].Problems) > 0 {
-		t.Fatalf("a power cut left a published file that is bad: %v", loaded[0].Problems)
+		t.Fatalf("a published file is unusable after a power failure: %v", loaded[0].Problems)
 	}
 	return loaded[0], got
 }
@@ -92,7 +92,8 @@ func TestCrash_LeavesTheOldSnapshotOrTheNew(t *testing.T) {
 			case l.Meta.Index == 50 && !published && equalEntries(got, numbered(50).all) && bytes.Equal(l.Meta.State, oldMeta.State):
 			case l.Meta.Index == 90 && bytes.Equal(l.Meta.State, nextMeta.State) && equalEntries(got, incompressible(300, 1000, 9).all):
 			default:
-				t.Errorf("%s: index %d with %d entries (published: %v)", at, l.Meta.Index, len(got), published)
+				t.Errorf("%s: loaded index %d with %d entries (published: %v), want the complete new "+
+					"snapshot, or the old one if not published", at, l.Meta.Index, len(got), published)
 			}
 		})
 }
@@ -106,7 +107,8 @@ func TestCrash_WhileASnapshotIsWrittenAgainLeavesOneOfThem(t *testing.T) {
 		},
 		func(at string, left vfs.FS) {
 			if l, got := loadNewest(t, left); l.Meta.Index != 90 || !equalEntries(got, numbered(90).all) {
-				t.Errorf("%s: index %d with %d entries", at, l.Meta.Index, len(got))
+				t.Errorf("%s: loaded index %d with %d entries, want the complete snapshot at index 90",
+					at, l.Meta.Index, len(got))
 			}
 		})
 }
@@ -121,7 +123,8 @@ func TestCrash_WhilePruningLeavesTheNewest(t *testing.T) {
 		func(fs vfs.FS) error { return Prune(fs, testDir, 1, 1, fs.Remove) },
 		func(at string, left vfs.FS) {
 			if l, got := loadNewest(t, left); l.Meta.Index != 63 || !equalEntries(got, numbered(63).all) {
-				t.Errorf("%s: index %d with %d entries", at, l.Meta.Index, len(got))
+				t.Errorf("%s: loaded index %d with %d entries, want the complete snapshot at index 63",
+					at, l.Meta.Index, len(got))
 			}
 		})
 }
@@ -158,7 +161,8 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 			l, err := LoadAll(context.Background(), left, testDir, []uint32{1}, LoadOptions{Open: nowhere})
 			check(t, err)
 			if i := l[0].Meta.Index; (i != 60 && i != 80) || bad != 1 || l[0].MustReach < 70 {
-				t.Errorf("%s: index %d, must reach %d, %d bad files", at, i, l[0].MustReach, bad)
+				t.Errorf("%s: got index %d, MustReach %d and %d corrupt files; want index 60 or 80, "+
+					"MustReach >= 70 and 1 corrupt file", at, i, l[0].MustReach, bad)
 			}
 		})
 }
@@ -191,7 +195,8 @@ func TestCrash_FailingDiskPublishesNothing(t *testing.T) {
 				break
 			}
 			if !errors.Is(err, failure) || !strings.Contains(err.Error(), testDir) {
-				t.Errorf("%s of %s fails: Write gives %v", failed.Kind, failed.Name, err)
+				t.Errorf("with %s of %s failing, Write() = %v, want the injected error and the directory name",
+					failed.Kind, failed.Name, err)
 			}
 			want := []string{FileName(1, 50)}
 			if failed.Kind == vfs.OpSyncDir {
@@ -199,7 +204,7 @@ func TestCrash_FailingDiskPublishesNothing(t *testing.T) {
 			}
 			assertNames(t, disk, want...)
 			if l, _ := loadNewest(t, disk); l.Path == "" {
-				t.Errorf("%s of %s fails: nothing can be loaded", failed.Kind, failed.Name)
+				t.Errorf("with %s of %s failing, no snapshot can be loaded", failed.Kind, failed.Name)
 			}
 		}
 	}
@@ -213,15 +218,15 @@ func TestCrash_FullDiskGivesItsSpaceBackAndRecovers(t *testing.T) {
 	big := func() *entries { return incompressible(400, 1000, 3) }
 	_, err := Write(context.Background(), disk, testDir, testMeta(1, 90), big(), WriteOptions{})
 	if !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("error is %v", err)
+		t.Fatalf("Write() on a full disk = %v, want ENOSPC", err)
 	}
 	if disk.Used() != used {
-		t.Errorf("%d bytes stay in use, %d were before", disk.Used(), used)
+		t.Errorf("disk usage after the failed write = %d bytes, want %d", disk.Used(), used)
 	}
 	disk.SetLimit(10 << 20)
 	write(t, disk, testMeta(1, 90), big())
 	if l, _ := loadNewest(t, disk); l.Meta.Index != 90 {
-		t.Errorf("index %d is loaded", l.Meta.Index)
+		t.Errorf("loaded index %d, want 90", l.Meta.Index)
 	}
 }
 
@@ -247,6 +252,6 @@ func TestCrash_FileThatShrinksWhileReadIsNoticed(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 50), numbered(50))
 	if _, err := Verify(shortFS{fs}, info.Path); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Verify() = %v, want ErrCorrupt", err)
 	}
 }

@@ -54,14 +54,14 @@ func refused(t *testing.T, what string, file []byte) *FileError {
 	_, err := Verify(fs, path)
 	var fe *FileError
 	if !errors.Is(err, ErrCorrupt) || !errors.As(err, &fe) {
-		t.Errorf("%s: Verify gives %v", what, err)
+		t.Errorf("%s: Verify() = %v, want a FileError that matches ErrCorrupt", what, err)
 		return &FileError{}
 	}
 	if fe.Path != path || fe.Offset < 0 || fe.Offset > int64(len(file)) {
-		t.Errorf("%s: the error says %s at %d", what, fe.Path, fe.Offset)
+		t.Errorf("%s: error refers to %s at offset %d, want an offset within %s", what, fe.Path, fe.Offset, path)
 	}
 	if _, _, err := collect(fs, path); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("%s: Load gives %v", what, err)
+		t.Errorf("%s: Load() = %v, want ErrCorrupt", what, err)
 	}
 	return fe
 }
@@ -102,7 +102,7 @@ func everyFlippedBit(t *testing.T, file []byte) {
 			to = int64(len(file) - footerBytes)
 		}
 		if fe.Offset < from || fe.Offset >= to {
-			t.Errorf("byte %d: the error names offset %d", i, fe.Offset)
+			t.Errorf("flipped byte %d: error offset = %d, want it in [%d, %d)", i, fe.Offset, from, to)
 		}
 	}
 }
@@ -110,9 +110,9 @@ func everyFlippedBit(t *testing.T, file []byte) {
 func TestDamage_EveryTruncationIsRefused(t *testing.T) {
 	for name, file := range wholeFiles(t) {
 		for n := range file {
-			refused(t, fmt.Sprintf("%s cut to %d bytes", name, n), file[:n])
+			refused(t, fmt.Sprintf("%s truncated to %d bytes", name, n), file[:n])
 		}
-		refused(t, name+", one byte more", append(bytes.Clone(file), 0))
+		refused(t, name+" with an extra byte", append(bytes.Clone(file), 0))
 		refused(t, name+" twice", append(bytes.Clone(file), file...))
 	}
 }
@@ -124,13 +124,13 @@ func TestDamage_BlocksMustBeTheirFilesOwnAndInPlace(t *testing.T) {
 	blocks := blocksOf(a)
 	others := blocksOf(b)
 	if len(blocks) < 6 || blocks[1][4] != kindState || blocks[2][4] != kindEntries {
-		t.Fatalf("%d blocks, not two of state and then four of entries", len(blocks))
+		t.Fatalf("got %d blocks, want two state blocks followed by at least four entries blocks", len(blocks))
 	}
 	join := func(blocks ...[]byte) []byte {
 		return bytes.Join(append(append([][]byte{a[:headerBytes]}, blocks...), a[len(a)-footerBytes:]), nil)
 	}
 	if !bytes.Equal(join(blocks...), a) {
-		t.Fatal("the blocks do not make the file")
+		t.Fatal("joining the blocks does not reproduce the file")
 	}
 	with := func(i int, block []byte) []byte {
 		changed := append([][]byte(nil), blocks...)
@@ -143,14 +143,14 @@ func TestDamage_BlocksMustBeTheirFilesOwnAndInPlace(t *testing.T) {
 		refused(t, fmt.Sprintf("blocks %d and %d swapped", i, i+1), join(swapped...))
 		swapped[i], swapped[i+1] = swapped[i+1], swapped[i]
 	}
-	refused(t, "a block twice", with(1, blocks[0]))
-	refused(t, "another snapshot's block of state", with(1, others[1]))
-	refused(t, "another snapshot's block of entries", with(3, others[3]))
-	refused(t, "a block left out", join(blocks[1:]...))
-	refused(t, "all blocks left out", join())
+	refused(t, "duplicated block", with(1, blocks[0]))
+	refused(t, "state block from another snapshot", with(1, others[1]))
+	refused(t, "entries block from another snapshot", with(3, others[3]))
+	refused(t, "missing block", join(blocks[1:]...))
+	refused(t, "all blocks missing", join())
 	refused(t, "another snapshot's blocks", join(others...))
 	refused(t, "another snapshot's header", append(bytes.Clone(b[:headerBytes]), a[headerBytes:]...))
-	refused(t, "zeros where a block was", with(1, make([]byte, len(blocks[1]))))
+	refused(t, "block overwritten with zeros", with(1, make([]byte, len(blocks[1]))))
 }
 
 func TestDamage_FileUnderAnotherSnapshotsNameIsRefused(t *testing.T) {
@@ -191,7 +191,7 @@ func TestDamage_NewerFormatVersionIsNotCalledDamage(t *testing.T) {
 	writeFileBytes(t, fs, info.Path, file)
 	_, err := Verify(fs, info.Path)
 	if !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 2; this program reads version 1") {
-		t.Errorf("error is %v", err)
+		t.Errorf("Verify() = %v, want ErrVersion naming both versions, and not ErrCorrupt", err)
 	}
 }
 
@@ -252,7 +252,7 @@ func TestDamage_ContradictionsWithValidChecksumsAreRefused(t *testing.T) {
 	good := forgeState(10, []blockHeader{state, state, one, first, {kind: kindFurther}}, [][]byte{s, s, entry, piece, tail[:12]}, nil)
 	writeFileBytes(t, fs, pathOf(1, 40), good)
 	if _, err := Verify(fs, pathOf(1, 40)); err != nil {
-		t.Fatalf("the forgery without a fault is refused: %v", err)
+		t.Fatalf("Verify() of a consistent forged file = %v, want nil", err)
 	}
 	for name, file := range map[string][]byte{
 		"unknown kind":            forge([]blockHeader{{kind: 9, entries: 1}}, [][]byte{entry}, nil),
@@ -265,23 +265,23 @@ func TestDamage_ContradictionsWithValidChecksumsAreRefused(t *testing.T) {
 		"S2 is no S2":             forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: 5, entries: 1}}, [][]byte{{5, 0xFF, 0xFF}}, nil),
 		"fewer entries than said": forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{append(bytes.Clone(entry), entry[:3]...)}, nil),
 		"count differs":           forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{entry}, nil),
-		"entry reaches out":       forge([]blockHeader{one}, [][]byte{entry[:len(entry)-1]}, nil),
+		"entry overruns block":    forge([]blockHeader{one}, [][]byte{entry[:len(entry)-1]}, nil),
 		"unknown entry flags":     forge([]blockHeader{one}, [][]byte{append([]byte{0x80}, entry[1:]...)}, nil),
 		"version below zero":      forge([]blockHeader{one}, [][]byte{{0, 1, 1, 41, 'k', 'v'}}, nil),
 		"expiry zero":             forge([]blockHeader{one}, [][]byte{{1, 1, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 'k', 'v'}}, nil),
-		"varint without end":      forge([]blockHeader{one}, [][]byte{bytes.Repeat([]byte{0xFF}, 40)[:40]}, nil),
+		"unterminated varint":     forge([]blockHeader{one}, [][]byte{bytes.Repeat([]byte{0xFF}, 40)[:40]}, nil),
 		"huge length":             forge([]blockHeader{one}, [][]byte{append([]byte{0}, bytes.Repeat([]byte{0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 1}, 3)...)}, nil),
 		"further piece first":     forge([]blockHeader{{kind: kindFurther}}, [][]byte{piece}, nil),
 		"first piece twice":       forge([]blockHeader{first, first}, [][]byte{piece, piece}, nil),
-		"large never ends":        forge([]blockHeader{first}, [][]byte{piece}, nil),
-		"entries inside a large":  forge([]blockHeader{first, one}, [][]byte{piece, entry}, nil),
+		"large entry incomplete":  forge([]blockHeader{first}, [][]byte{piece}, nil),
+		"entries in large entry":  forge([]blockHeader{first, one}, [][]byte{piece, entry}, nil),
 		"large one byte over":     forge([]blockHeader{first, {kind: kindFurther}}, [][]byte{piece, append(tail, 0, 0)}, nil),
 		"short piece":             forge([]blockHeader{first, {kind: kindFurther}}, [][]byte{piece[:MaxBlockBytes-1], append(tail, 0)}, nil),
 		"small entry as pieces":   forge([]blockHeader{first}, [][]byte{entry}, nil),
-		"state not announced":     forge([]blockHeader{state, one}, [][]byte{s, entry}, nil),
-		"more state than said":    forgeState(4, []blockHeader{state, one}, [][]byte{s, entry}, nil),
-		"less state than said":    forgeState(6, []blockHeader{state, one}, [][]byte{s, entry}, nil),
-		"state block too many":    forgeState(5, []blockHeader{state, state, one}, [][]byte{s, s, entry}, nil),
+		"undeclared state":        forge([]blockHeader{state, one}, [][]byte{s, entry}, nil),
+		"state too long":          forgeState(4, []blockHeader{state, one}, [][]byte{s, entry}, nil),
+		"state too short":         forgeState(6, []blockHeader{state, one}, [][]byte{s, entry}, nil),
+		"extra state block":       forgeState(5, []blockHeader{state, state, one}, [][]byte{s, s, entry}, nil),
 		"state after entries":     forgeState(5, []blockHeader{one, state}, [][]byte{entry, s}, nil),
 		"state alone, too short":  forgeState(6, []blockHeader{state}, [][]byte{s}, nil),
 		"state with an entry":     forgeState(5, []blockHeader{{kind: kindState, entries: 1}, one}, [][]byte{s, entry}, nil),

@@ -11,7 +11,7 @@ func TestDuty_RestsForAsLongAsItWorked(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDutyCycle(func() time.Time { return now })
 	if got := d.due(); got != 0 {
-		t.Fatalf("rest before any work: %v", got)
+		t.Fatalf("due() before any work = %v, want 0", got)
 	}
 	for _, c := range []struct{ worked, rest time.Duration }{
 		{dutySlice - 1, 0},                         // still within the slice
@@ -22,7 +22,7 @@ func TestDuty_RestsForAsLongAsItWorked(t *testing.T) {
 	} {
 		now = now.Add(c.worked)
 		if got := d.due(); got != c.rest {
-			t.Errorf("rest of %v after %v more of work, want %v", got, c.worked, c.rest)
+			t.Errorf("due() = %v after %v more work, want %v", got, c.worked, c.rest)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func TestDuty_BeginsASliceAfterEachRest(t *testing.T) {
 		}
 		now = now.Add(dutySlice)
 		if got := d.due(); got != dutySlice {
-			t.Fatalf("rest of %v after a slice, want %v", got, dutySlice)
+			t.Fatalf("due() = %v after one slice of work, want %v", got, dutySlice)
 		}
 	}
 }
@@ -49,9 +49,9 @@ func TestDuty_RestEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := d.Rest(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("err = %v, want %v", err, context.Canceled)
+		t.Errorf("Throttle() with a canceled context = %v, want %v", err, context.Canceled)
 	}
 	if err := (*DutyCycle)(nil).Rest(ctx); err != nil {
-		t.Errorf("no duty: %v", err)
+		t.Errorf("Throttle() on a nil DutyCycle = %v, want nil", err)
 	}
 }

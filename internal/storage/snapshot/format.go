@@ -149,7 +149,8 @@ func decodeHeader(path string, b []byte) (header, error) {
 		return h, corrupt(path, 44, "the header has unknown flags %#x", flags)
 	}
 	if h.stateBytes > MaxStateBytes {
-		return h, corrupt(path, 72, "the header says %d bytes of state, the limit is %d", h.stateBytes, MaxStateBytes)
+		return h, corrupt(path, 72, "the header declares %d bytes of state, but the limit is %d",
+			h.stateBytes, MaxStateBytes)
 	}
 	return h, nil
 }
@@ -177,7 +178,8 @@ func decodeFooter(path string, b []byte, size int64, h *header) (footer, error) 
 	var f footer
 	off := size - footerBytes
 	if [8]byte(b[:8]) != footerMagic {
-		return f, corrupt(path, off, "no footer at the end of %d bytes: the file is cut short or overwritten", size)
+		return f, corrupt(path, off, "no footer at the end of the %d-byte file: it was "+
+			"truncated or overwritten", size)
 	}
 	if got, want := le.Uint32(b[footerCRCOff:]), crc32.Checksum(b[:footerCRCOff], castagnoli); got != want {
 		return f, corrupt(path, off+footerCRCOff, "footer checksum is %08x, computed %08x", got, want)
@@ -185,9 +187,9 @@ func decodeFooter(path string, b []byte, size int64, h *header) (footer, error) 
 	decodeFields(b, f.fields())
 	switch {
 	case f.fileBytes != uint64(size):
-		return f, corrupt(path, off+32, "footer says %d bytes, the file has %d", f.fileBytes, size)
+		return f, corrupt(path, off+32, "the footer declares %d bytes, but the file has %d", f.fileBytes, size)
 	case f.headerCRC != h.crc:
-		return f, corrupt(path, off+48, "footer belongs to another file's header")
+		return f, corrupt(path, off+48, "the footer does not match the header: it belongs to another file")
 	// The remaining checks bound the entry count by the file size, and with it the memory that a
 	// caller allocates for the entries.
 	case f.blocks > uint64(off-headerBytes)/blockHeaderBytes:
@@ -197,7 +199,7 @@ func decodeFooter(path string, b []byte, size int64, h *header) (footer, error) 
 	case f.bodyBytes < uint64(h.stateBytes):
 		return f, corrupt(path, off+40, "%d bytes of state cannot fit in %d bytes", h.stateBytes, f.bodyBytes)
 	case f.entries > (f.bodyBytes-uint64(h.stateBytes))/minEntryBytes:
-		return f, corrupt(path, off+16, "%d entries cannot fit in %d bytes, %d of them state",
+		return f, corrupt(path, off+16, "%d entries cannot fit in %d bytes, of which %d are state",
 			f.entries, f.bodyBytes, h.stateBytes)
 	}
 	return f, nil

@@ -72,22 +72,23 @@ func FuzzFile(f *testing.F) {
 			return Each(func(e *store.Entry) error {
 				handed++
 				if e.Version > m.Index {
-					t.Errorf("an entry has version %d in a snapshot at %d", e.Version, m.Index)
+					t.Errorf("entry version = %d, want at most the snapshot's index %d", e.Version, m.Index)
 				}
 				return nil
 			}), nil
 		})
 		runtime.ReadMemStats(&after)
 		if got, most := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+8*len(file))+6*gatheredBytes(file); got > most {
-			t.Errorf("a file of %d bytes made reading allocate %d", len(file), got)
+			t.Errorf("reading a %d-byte file allocated %d bytes, want at most %d", len(file), got, most)
 		}
 		if err == nil && (m.Entries != handed || given != handed || state != len(m.State)) {
-			t.Errorf("%d entries were handed out, %d announced, %d counted; %d bytes of state given to open, %d returned",
+			t.Errorf("entries: %d delivered, %d passed to open, %d returned; state bytes: %d passed to "+
+				"open, %d returned; want the counts to agree",
 				handed, given, m.Entries, state, len(m.State))
 		}
 		var fe *FileError
 		if err != nil && !errors.As(err, &fe) {
-			t.Errorf("the error has no place: %v", err)
+			t.Errorf("Load() = %v, want a *FileError", err)
 		}
 	})
 }
@@ -134,14 +135,15 @@ func FuzzEntry(f *testing.F) {
 			return
 		}
 		if n > len(b) || len(e.Key)+len(e.Value) > n {
-			t.Fatalf("took %d of %d bytes for %d and %d", n, len(b), len(e.Key), len(e.Value))
+			t.Fatalf("decodeEntry consumed %d of %d bytes for a %d-byte key and a %d-byte value",
+				n, len(b), len(e.Key), len(e.Value))
 		}
 		back := append(append(appendPrefix(nil, 100, &e), e.Key...), e.Value...)
 		if uint64(len(back)) != entryLen(100, &e) {
-			t.Fatalf("entryLen says %d for %d bytes", entryLen(100, &e), len(back))
+			t.Fatalf("entryLen() = %d, want %d", entryLen(100, &e), len(back))
 		}
 		if _, err := decodeEntry(back, 100, &again); err != nil || !equalEntries([]store.Entry{e}, []store.Entry{again}) {
-			t.Fatalf("%+v comes back as %+v, %v", e, again, err)
+			t.Fatalf("round trip of %+v = %+v, %v", e, again, err)
 		}
 	})
 }

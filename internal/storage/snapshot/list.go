@@ -82,7 +82,7 @@ func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path strin
 			continue
 		}
 		if err := remove(info.Path); err != nil {
-			failed = append(failed, fmt.Errorf("snapshot: remove an old one: %w", err))
+			failed = append(failed, fmt.Errorf("snapshot: remove old snapshot: %w", err))
 			continue
 		}
 		removed = true
@@ -123,7 +123,7 @@ func Drop(fs vfs.FS, dir string, group uint32) error {
 			continue
 		}
 		if err := fs.Remove(filepath.Join(dir, name)); err != nil {
-			return fmt.Errorf("snapshot: remove what there is of group %d: %w", group, err)
+			return fmt.Errorf("snapshot: remove the files of group %d: %w", group, err)
 		}
 		removed = true
 	}

@@ -53,7 +53,7 @@ func (p Problem) String() string {
 	if p.Aside == "" {
 		return fmt.Sprintf("%v (left in place)", p.Err)
 	}
-	return fmt.Sprintf("%v (set aside as %s)", p.Err, filepath.Base(p.Aside))
+	return fmt.Sprintf("%v (renamed to %s)", p.Err, filepath.Base(p.Aside))
 }
 
 // Loaded is the result of LoadAll for one group.
@@ -192,12 +192,14 @@ func (l *loader) check(path string, m Meta) error {
 	switch {
 	case l.o.Cluster != zero && m.Cluster != l.o.Cluster:
 		return &FileError{Path: path, Offset: 48, Kind: ErrForeign,
-			Reason: fmt.Sprintf("it is of cluster %x, this is cluster %x: move the file out of the directory",
+			Reason: fmt.Sprintf("the file is from cluster %x, but this is cluster %x: move the file out "+
+				"of the directory",
 				m.Cluster, l.o.Cluster)}
 	case l.o.Partitions != 0 && m.Partitions != l.o.Partitions:
 		return &FileError{Path: path, Offset: 40, Kind: ErrForeign,
 			Reason: fmt.Sprintf(
-				"it is of a directory with %d partitions, this one has %d: move the file out of the directory",
+				"the file is from a data directory with %d partitions, but this one has %d: move the file "+
+					"out of the directory",
 				m.Partitions, l.o.Partitions)}
 	}
 	return nil

@@ -63,7 +63,8 @@ func TestLoadAll_GroupsLoadInParallelEachFromItsNewest(t *testing.T) {
 		Workers: 3, Open: ts.open, Cluster: [16]byte{7}, Partitions: 64,
 		Progress: func(done, total int64) {
 			if done < lastDone || done > total {
-				t.Errorf("progress %d of %d after %d", done, total, lastDone)
+				t.Errorf("Progress(%d, %d) after %d bytes were done, want done to increase up to the total",
+					done, total, lastDone)
 			}
 			lastDone = done
 			lastTotal = total
@@ -71,7 +72,7 @@ func TestLoadAll_GroupsLoadInParallelEachFromItsNewest(t *testing.T) {
 	})
 	check(t, err)
 	if lastDone != lastTotal || lastDone == 0 {
-		t.Errorf("progress ends at %d of %d", lastDone, lastTotal)
+		t.Errorf("final progress = %d of %d, want it complete and nonzero", lastDone, lastTotal)
 	}
 	for i, g := range groups {
 		l := loaded[i]
@@ -79,23 +80,23 @@ func TestLoadAll_GroupsLoadInParallelEachFromItsNewest(t *testing.T) {
 		want.Entries = want.Index
 		if g == 9 {
 			if l.Group != 9 || l.Path != "" || !equalMeta(l.Meta, Meta{}) || l.MustReach != 0 {
-				t.Errorf("a group without a snapshot is %+v", l)
+				t.Errorf("result for a group without a snapshot = %+v, want it empty", l)
 			}
 			continue
 		}
 		if l.Group != g || !equalMeta(l.Meta, want) || l.Path != pathOf(g, want.Index) || l.MustReach != want.Index || l.Problems != nil {
-			t.Errorf("group %d is %+v", g, l)
+			t.Errorf("result for group %d = %+v, want the snapshot at index %d and no problems", g, l, want.Index)
 		}
 		if ts.counts[g] != int(want.Entries) {
-			t.Errorf("group %d has %d entries", g, ts.counts[g])
+			t.Errorf("group %d received %d entries, want %d", g, ts.counts[g], want.Entries)
 		}
 	}
 	if len(ts.opened) != 5 {
-		t.Errorf("%d files were opened", len(ts.opened))
+		t.Errorf("Open was called %d times, want 5", len(ts.opened))
 	}
 	for _, m := range ts.opened {
 		if len(m.State) != 50 {
-			t.Errorf("group %d is opened with %d bytes of state", m.Group, len(m.State))
+			t.Errorf("group %d was opened with %d bytes of state, want 50", m.Group, len(m.State))
 		}
 	}
 }
@@ -115,19 +116,19 @@ func TestLoadAll_BadFileIsSetAsideAndTheOneBeforeItIsUsed(t *testing.T) {
 	check(t, err)
 	l := loaded[0]
 	if l.Meta.Index != 10 || ts.counts[1] != 10 || l.MustReach != 700 {
-		t.Errorf("loaded %+v with %d entries", l, ts.counts[1])
+		t.Errorf("loaded %+v with %d entries, want index 10 with 10 entries and MustReach 700", l, ts.counts[1])
 	}
 	if done != total {
-		t.Errorf("progress ends at %d of %d", done, total)
+		t.Errorf("final progress = %d of %d, want it complete", done, total)
 	}
 	if len(l.Problems) != 2 {
-		t.Fatalf("problems: %v", l.Problems)
+		t.Fatalf("Problems = %v, want 2", l.Problems)
 	}
 	for i, index := range []uint64{700, 600} {
 		p := l.Problems[i]
 		if p.Path != pathOf(1, index) || p.Aside != p.Path+".bad" || !errors.Is(p.Err, ErrCorrupt) ||
 			!strings.Contains(p.String(), FileName(1, index)+".bad") {
-			t.Errorf("problem %d: %v", i, p)
+			t.Errorf("Problems[%d] = %v, want the snapshot at index %d renamed as corrupt", i, p, index)
 		}
 	}
 	assertNames(t, fs, FileName(1, 10), FileName(1, 600)+".bad", FileName(1, 700)+".bad")
@@ -136,7 +137,7 @@ func TestLoadAll_BadFileIsSetAsideAndTheOneBeforeItIsUsed(t *testing.T) {
 	loaded, err = LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{Open: ts.open})
 	check(t, err)
 	if l := loaded[0]; l.Meta.Index != 10 || l.MustReach != 700 || l.Problems != nil {
-		t.Errorf("the next start gives %+v", l)
+		t.Errorf("second LoadAll() = %+v, want index 10, MustReach 700 and no problems", l)
 	}
 }
 
@@ -147,7 +148,7 @@ func TestLoadAll_WithEverySnapshotBadTheGroupIsEmptyAndKnownToBeBehind(t *testin
 	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{Open: nowhere})
 	check(t, err)
 	if l := loaded[0]; l.Path != "" || l.Meta.Index != 0 || l.MustReach != 50 || len(l.Problems) != 1 {
-		t.Errorf("loaded %+v", l)
+		t.Errorf("LoadAll() = %+v, want no snapshot, MustReach 50 and one problem", l)
 	}
 }
 
@@ -158,10 +159,10 @@ func TestLoadAll_SettingAsideKeepsEarlierBadFiles(t *testing.T) {
 		to, err := SetAside(fs, pathOf(1, 50))
 		check(t, err)
 		if to != pathOf(1, 50)+want {
-			t.Errorf("set aside as %s", to)
+			t.Errorf("SetAside() = %s, want suffix %s", to, want)
 		}
 		if g, i, ok := parseBadName(FileName(1, 50) + want); !ok || g != 1 || i != 50 {
-			t.Errorf("%s is not recognised", want)
+			t.Errorf("parseBadName does not recognize the suffix %s", want)
 		}
 	}
 	assertNames(t, fs, FileName(1, 50)+".bad", FileName(1, 50)+".bad.2", FileName(1, 50)+".bad.3")
@@ -181,7 +182,7 @@ func TestLoadAll_FileThatCannotBeReadIsPassedOverAndLeftInPlace(t *testing.T) {
 	check(t, err)
 	l := loaded[0]
 	if l.Meta.Index != 10 || l.MustReach != 20 || len(l.Problems) != 1 || l.Problems[0].Aside != "" || !errors.Is(l.Problems[0].Err, syscall.EIO) {
-		t.Errorf("loaded %+v", l)
+		t.Errorf("LoadAll() = %+v, want index 10, MustReach 20 and one EIO problem with no rename", l)
 	}
 	assertNames(t, fs, FileName(1, 10), FileName(1, 20))
 }
@@ -199,11 +200,11 @@ func TestLoadAll_WhatIsNotDamageEndsTheStartAndMovesNothing(t *testing.T) {
 		options LoadOptions
 		want    error
 	}{
-		"a newer version":      {prepare: newer, options: LoadOptions{Open: nowhere}, want: ErrVersion},
-		"another cluster":      {options: LoadOptions{Open: nowhere, Cluster: [16]byte{8}}, want: ErrForeign},
-		"another partitioning": {options: LoadOptions{Open: nowhere, Partitions: 32}, want: ErrForeign},
-		"open fails":           {options: LoadOptions{Open: func(Meta) (Sink, error) { return nil, full }}, want: full},
-		"the sink fails":       {options: LoadOptions{Open: func(Meta) (Sink, error) { return Each(func(*store.Entry) error { return full }), nil }}, want: full},
+		"a newer version":       {prepare: newer, options: LoadOptions{Open: nowhere}, want: ErrVersion},
+		"another cluster":       {options: LoadOptions{Open: nowhere, Cluster: [16]byte{8}}, want: ErrForeign},
+		"other partition count": {options: LoadOptions{Open: nowhere, Partitions: 32}, want: ErrForeign},
+		"open fails":            {options: LoadOptions{Open: func(Meta) (Sink, error) { return nil, full }}, want: full},
+		"the sink fails":        {options: LoadOptions{Open: func(Meta) (Sink, error) { return Each(func(*store.Entry) error { return full }), nil }}, want: full},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer goleak.VerifyNone(t)
@@ -214,7 +215,7 @@ func TestLoadAll_WhatIsNotDamageEndsTheStartAndMovesNothing(t *testing.T) {
 				c.prepare(fs)
 			}
 			if _, err := LoadAll(context.Background(), fs, testDir, []uint32{1, 2, 3}, c.options); !errors.Is(err, c.want) {
-				t.Errorf("error is %v", err)
+				t.Errorf("LoadAll() = %v, want %v", err, c.want)
 			}
 			assertNames(t, fs, FileName(1, 10), FileName(1, 20))
 		})
@@ -233,7 +234,7 @@ func TestLoadAll_LoadingEndsWithTheContext(t *testing.T) {
 		return Each(func(*store.Entry) error { return nil }), nil
 	}})
 	if !errors.Is(err, context.Canceled) {
-		t.Errorf("error is %v", err)
+		t.Errorf("LoadAll() = %v, want context.Canceled", err)
 	}
 }
 
@@ -252,11 +253,11 @@ func TestList_GivesGroupsInOrderNewestFirst(t *testing.T) {
 	for _, i := range infos {
 		got = append(got, [2]uint64{uint64(i.Group), i.Index})
 		if bad := i.Index == 50 && i.Group == 1; bad != (i.Err != nil) {
-			t.Errorf("%s: error %v", i.Path, i.Err)
+			t.Errorf("%s: Err = %v, want an error: %v", i.Path, i.Err, bad)
 		}
 	}
 	if want := [][2]uint64{{1, 100}, {1, 50}, {1, 7}, {2, 50}, {2, 5}, {100_000, 1}}; !slices.Equal(got, want) {
-		t.Errorf("listed %v", got)
+		t.Errorf("List() = %v, want %v", got, want)
 	}
 }
 
@@ -279,7 +280,7 @@ func TestLoadAll_LogMayGoUpToTheOldestSnapshotThatIsKept(t *testing.T) {
 		{3, 1, 0}, {3, 2, 0},
 	} {
 		if got := JoinIndex(infos, tc.group, tc.keep); got != tc.want {
-			t.Errorf("group %d, keeping %d: the log may go up to %d, want %d", tc.group, tc.keep, got, tc.want)
+			t.Errorf("JoinIndex(group %d, keep %d) = %d, want %d", tc.group, tc.keep, got, tc.want)
 		}
 	}
 }
@@ -316,7 +317,7 @@ func TestDrop_LeavesNothingOfAGroupAndTouchesNoOther(t *testing.T) {
 		return nil
 	})
 	if err := Drop(broken, testDir, 11); !errors.Is(err, failure) || !strings.Contains(err.Error(), "group 11") {
-		t.Errorf("error is %v", err)
+		t.Errorf("Drop() = %v, want the injected error and the group number", err)
 	}
 }
 
@@ -350,18 +351,18 @@ func TestNames_AreRecognisedExactly(t *testing.T) {
 	for _, at := range [][2]uint64{{0, 0}, {1, 1}, {99_999, 5}, {100_000, 7}, {1<<32 - 1, 1<<64 - 1}} {
 		g, i, ok := ParseName(FileName(uint32(at[0]), at[1]))
 		if !ok || uint64(g) != at[0] || i != at[1] {
-			t.Errorf("%v comes back as %d, %d, %v", at, g, i, ok)
+			t.Errorf("ParseName(FileName(%v)) = %d, %d, %v, want the same group and index", at, g, i, ok)
 		}
 	}
 	for _, name := range []string{"", "p", ".snap", "p-.snap", "p00001-1.snap", "p+0001-00000000000000000001.snap", "p00001-00000000000000000001.snap ",
 		"q00001-00000000000000000001.snap", "p00001-00000000000000000001.SNAP", "p4294967296-00000000000000000001.snap"} {
 		if _, _, ok := ParseName(name); ok {
-			t.Errorf("%q passes for a snapshot", name)
+			t.Errorf("ParseName(%q) succeeded, want failure", name)
 		}
 	}
 	for _, name := range []string{FileName(1, 1), FileName(1, 1) + ".badly", FileName(1, 1) + ".bad.", FileName(1, 1) + ".bad.x", "x.bad"} {
 		if _, _, ok := parseBadName(name); ok {
-			t.Errorf("%q passes for one set aside", name)
+			t.Errorf("parseBadName(%q) succeeded, want failure", name)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func parseBadName(name string) (group uint32, index uint64, ok bool) {
 func SetAside(fs vfs.FS, path string) (string, error) {
 	to, err := vfs.RenameAside(fs, path, path+badSuffix)
 	if err != nil {
-		return "", fmt.Errorf("snapshot: set %s aside: %w", path, err)
+		return "", fmt.Errorf("snapshot: rename corrupt file %s: %w", path, err)
 	}
 	return to, nil
 }
@@ -91,7 +91,7 @@ func Clean(fs vfs.FS, dir string) error {
 			continue
 		}
 		if err := fs.Remove(filepath.Join(dir, name)); err != nil {
-			return fmt.Errorf("snapshot: remove an unfinished file: %w", err)
+			return fmt.Errorf("snapshot: remove temporary file: %w", err)
 		}
 	}
 	return syncDir(fs, dir)

@@ -19,7 +19,7 @@ func TestPacer_KeepsItsRate(t *testing.T) {
 		// second.
 		want := time.Duration(float64(100*100<<10) / (1 << 20) * float64(time.Second))
 		if got := time.Since(start); got < want-time.Millisecond || got > want+time.Millisecond {
-			t.Errorf("took %v, want %v", got, want)
+			t.Errorf("101 calls to Wait took %v, want %v", got, want)
 		}
 	})
 }
@@ -34,7 +34,7 @@ func TestPacer_PauseIsNotFollowedByABurst(t *testing.T) {
 			check(t, p.Wait(context.Background(), 1000))
 		}
 		if got := time.Since(start); got != 2*time.Second {
-			t.Errorf("three seconds' worth took %v", got)
+			t.Errorf("three 1000-byte writes after an idle hour took %v, want 2s", got)
 		}
 	})
 }
@@ -46,7 +46,7 @@ func TestPacer_WaitingEndsWithTheContext(t *testing.T) {
 		defer cancel()
 		check(t, p.Wait(ctx, 1<<20))
 		if err := p.Wait(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("error is %v", err)
+			t.Errorf("Wait() = %v, want context.DeadlineExceeded", err)
 		}
 	})
 }
@@ -62,7 +62,7 @@ func TestPacer_WithoutABoundNothingWaits(t *testing.T) {
 			}
 		}
 		if got := time.Since(start); got != 0 {
-			t.Errorf("waited %v", got)
+			t.Errorf("Wait without a limit took %v, want 0", got)
 		}
 	})
 }

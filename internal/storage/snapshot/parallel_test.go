@@ -37,12 +37,12 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 
 	check(t, load(back.LoadAll))
 	if back.Len() != table.Len() {
-		t.Errorf("%d of %d entries come back", back.Len(), table.Len())
+		t.Errorf("loaded %d entries, want %d", back.Len(), table.Len())
 	}
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
 		cursor = back.Scan(cursor, 100, func(e *store.Entry) {
 			if e.Kind == store.KindString && !bytes.Equal(e.Key, e.Value) {
-				t.Errorf("%s has the value %q", e.Key, e.Value)
+				t.Errorf("value of %s = %q, want it to equal the key", e.Key, e.Value)
 			}
 		})
 	}
@@ -51,7 +51,7 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 		collection(table, "large "+name, kind, func(c *store.Collection) { want = c.AppendTo(nil) })
 		collection(back, "large "+name, kind, func(c *store.Collection) { got = c.AppendTo(nil) })
 		if !bytes.Equal(got, want) {
-			t.Errorf("%s has other elements", name)
+			t.Errorf("elements of the large %s differ after loading", name)
 		}
 	}
 
@@ -63,6 +63,6 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 		return nil
 	}))
 	if !errors.Is(err, refused) {
-		t.Errorf("the error of the sink became %v", err)
+		t.Errorf("LoadAll() = %v, want the Sink's error", err)
 	}
 }

@@ -101,7 +101,7 @@ func (r *fileReader) readEnds() error {
 		return err
 	}
 	if g, i, ok := ParseName(filepath.Base(r.path)); ok && (g != r.h.Group || i != r.h.Index) {
-		return corrupt(r.path, 12, "the file holds group %d at index %d: it has another snapshot's name",
+		return corrupt(r.path, 12, "the file holds group %d at index %d, which does not match its name",
 			r.h.Group, r.h.Index)
 	}
 	if err := r.readAt(b[:footerBytes], size-footerBytes); err != nil {
@@ -130,7 +130,7 @@ func (r *fileReader) readAt(b []byte, off int64) error {
 	case n == len(b):
 		return nil
 	case err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return corrupt(r.path, off+int64(n), "the file ends here; it had %d bytes when it was opened", r.size)
+		return corrupt(r.path, off+int64(n), "unexpected end of file; it had %d bytes when it was opened", r.size)
 	}
 	return &readError{r.path, off, err}
 }
@@ -184,7 +184,7 @@ func (r *fileReader) readState(ctx context.Context) error {
 			return corrupt(r.path, at, "%d of the %d bytes of state are missing before this block",
 				want-len(r.h.State), want)
 		case len(r.h.State)+len(body) > want:
-			return corrupt(r.path, at, "there is more state than the %d bytes that the header says", want)
+			return corrupt(r.path, at, "the state exceeds the %d bytes declared in the header", want)
 		}
 		r.h.State = append(r.h.State, body...)
 	}
@@ -214,7 +214,7 @@ func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes in
 		case kindEntries:
 			err = r.entries(at, bh, body, scratch, sink)
 		case kindState:
-			err = corrupt(r.path, at, "a block of state is out of place")
+			err = corrupt(r.path, at, "unexpected state block")
 		default:
 			err = r.piece(at, bh, body, scratch, sink)
 		}
@@ -228,14 +228,14 @@ func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes in
 	end := r.size - footerBytes
 	switch {
 	case r.off != end:
-		return corrupt(r.path, r.off, "%d bytes between the last block and the footer", end-r.off)
+		return corrupt(r.path, r.off, "%d unexpected bytes between the last block and the footer", end-r.off)
 	case r.large != nil:
-		return corrupt(r.path, end, "the last entry has %d bytes and is not complete", len(r.large))
+		return corrupt(r.path, end, "the last entry is incomplete after %d bytes", len(r.large))
 	case r.got.entries != r.foot.entries || r.got.bodyBytes != r.foot.bodyBytes:
-		return corrupt(r.path, end, "the footer counts %d entries in %d bytes, the blocks hold %d in %d",
+		return corrupt(r.path, end, "the footer declares %d entries in %d bytes, but the blocks hold %d in %d",
 			r.foot.entries, r.foot.bodyBytes, r.got.entries, r.got.bodyBytes)
 	case r.sums.chain != r.foot.chain:
-		return corrupt(r.path, end+52, "checksum of the file is %08x, computed %08x", r.foot.chain, r.sums.chain)
+		return corrupt(r.path, end+52, "file checksum is %08x, computed %08x", r.foot.chain, r.sums.chain)
 	}
 	return nil
 }
@@ -259,7 +259,7 @@ func (r *fileReader) block() (bh blockHeader, body []byte, err error) {
 		return bh, nil, err
 	}
 	if b == nil {
-		return bh, nil, corrupt(r.path, at, "block %d of %d bytes reaches past the end of the file", number, total)
+		return bh, nil, corrupt(r.path, at, "block %d (%d bytes) extends past the end of the file", number, total)
 	}
 	if got, crc := le.Uint32(b), r.sums.block(b, number); got != crc {
 		return bh, nil, corrupt(r.path, at, "checksum of block %d is %08x, computed %08x", number, got, crc)
@@ -267,7 +267,7 @@ func (r *fileReader) block() (bh blockHeader, body []byte, err error) {
 	body = b[blockHeaderBytes:]
 	if bh.codec == codecS2 {
 		if body, err = r.unpack(bh, body); err != nil {
-			return bh, nil, corrupt(r.path, at, "block %d does not decompress: %v", number, err)
+			return bh, nil, corrupt(r.path, at, "cannot decompress block %d: %v", number, err)
 		}
 	}
 	r.consume(total)
@@ -282,7 +282,8 @@ func (r *fileReader) unpack(bh blockHeader, packed []byte) ([]byte, error) {
 		return nil, err
 	}
 	if n != int(bh.decoded) {
-		return nil, fmt.Errorf("it says %d bytes, the block header %d", n, bh.decoded)
+		return nil, fmt.Errorf("the compressed data declares %d bytes, but the block header declares %d",
+			n, bh.decoded)
 	}
 	if cap(r.plain) < n {
 		r.plain = make([]byte, max(n, blockTargetBytes))
@@ -330,7 +331,7 @@ func (r *fileReader) decode(at int64, bh blockHeader, body []byte, scratch []sto
 		}
 	}
 	if count != bh.entries {
-		return corrupt(r.path, at, "the block says %d entries and holds %d", bh.entries, count)
+		return corrupt(r.path, at, "the block declares %d entries but holds %d", bh.entries, count)
 	}
 	return nil
 }
@@ -358,9 +359,10 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []stor
 	have := uint64(len(r.large))
 	switch {
 	case total <= MaxBlockBytes || have > total:
-		return corrupt(r.path, at, "a large entry of %d bytes does not fit its pieces of %d", total, have)
+		return corrupt(r.path, at, "a large entry declares %d bytes, which is inconsistent with its %d "+
+			"bytes of pieces", total, have)
 	case have < total && len(body) != MaxBlockBytes:
-		return corrupt(r.path, at, "a piece of a large entry has %d bytes in place of %d", len(body), MaxBlockBytes)
+		return corrupt(r.path, at, "a piece of a large entry has %d bytes instead of %d", len(body), MaxBlockBytes)
 	case first && r.reserve != nil:
 		var err error
 		r.release, err = r.reserve(r.largeBytes)

@@ -28,6 +28,7 @@ func TestVerify_AllocatesLessThanTwiceALargeValue(t *testing.T) {
 	_, err = Verify(fs, info.Path)
 	runtime.ReadMemStats(&after)
 	if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || allocated > 2*valueBytes {
-		t.Errorf("reading a value of %d bytes has allocated %d (error: %v)", valueBytes, allocated, err)
+		t.Errorf("verifying a %d-byte value allocated %d bytes (error: %v), want at most twice its size",
+			valueBytes, allocated, err)
 	}
 }

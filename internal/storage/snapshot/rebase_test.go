@@ -23,7 +23,7 @@ func TestRebase_MovesTheSameStateToALaterIndex(t *testing.T) {
 	to.Entries = 700
 	to.State = from.State
 	if !equalMeta(m, to) || !equalEntries(got, want) {
-		t.Errorf("%+v with %d entries", m, len(got))
+		t.Errorf("rebased snapshot = %+v with %d entries, want %+v with the original entries", m, len(got), to)
 	}
 }
 
@@ -32,7 +32,8 @@ func TestRebase_OfNothingIsAnEmptySnapshot(t *testing.T) {
 	info, err := Rebase(context.Background(), fs, testDir, "", testMeta(1, 900))
 	check(t, err)
 	if m, got, err := collect(fs, info.Path); err != nil || m.Index != 900 || len(got) != 0 {
-		t.Errorf("%+v with %d entries, %v", m, len(got), err)
+		t.Errorf("rebased snapshot = %+v with %d entries, error %v; want an empty snapshot at index 900",
+			m, len(got), err)
 	}
 }
 
@@ -41,7 +42,7 @@ func TestRebase_OfABadFilePublishesNothing(t *testing.T) {
 	from := write(t, fs, testMeta(1, 700), incompressible(700, 1000, 1))
 	flip(t, fs, from.Path)
 	if _, err := Rebase(context.Background(), fs, testDir, from.Path, testMeta(1, 900)); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Rebase() = %v, want ErrCorrupt", err)
 	}
 	assertNames(t, fs, FileName(1, 700))
 }

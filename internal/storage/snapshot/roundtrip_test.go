@@ -70,7 +70,7 @@ func TestRoundTrip_WhatIsWrittenIsLoaded(t *testing.T) {
 		info := write(t, fs, m, src)
 		m.Entries = uint64(len(alive))
 		if !equalMeta(info.Meta, m) || info.Expired != uint64(len(src.all)-len(alive)) {
-			rt.Fatalf("wrote %+v, want %+v with %d expired", info, m, len(src.all)-len(alive))
+			rt.Fatalf("Write() = %+v, want %+v with %d expired", info, m, len(src.all)-len(alive))
 		}
 		got, loaded, err := collect(fs, info.Path)
 		if err != nil {
@@ -81,7 +81,7 @@ func TestRoundTrip_WhatIsWrittenIsLoaded(t *testing.T) {
 		}
 		verified, err := Verify(fs, info.Path)
 		if err != nil || !reflect.DeepEqual(verified, info) {
-			rt.Fatalf("Verify gives %+v, %v; Write gave %+v", verified, err, info)
+			rt.Fatalf("Verify() = %+v, %v, want the result of Write, %+v", verified, err, info)
 		}
 	})
 }
@@ -105,7 +105,7 @@ func TestRoundTrip_TableComesBackFromItsView(t *testing.T) {
 	var back *store.Table
 	_, err := Load(fs, info.Path, func(m Meta) (Sink, error) {
 		if m.Entries != n {
-			t.Errorf("open is told %d entries", m.Entries)
+			t.Errorf("open was called with Entries = %d, want %d", m.Entries, n)
 		}
 		back = store.New(store.Options{SizeHint: int(m.Entries)})
 		return back.LoadAll, nil
@@ -113,7 +113,7 @@ func TestRoundTrip_TableComesBackFromItsView(t *testing.T) {
 	check(t, err)
 	defer back.Close()
 	if back.Len() != n {
-		t.Fatalf("%d entries came back", back.Len())
+		t.Fatalf("loaded %d entries, want %d", back.Len(), n)
 	}
 	for _, want := range numbered(n).all {
 		var e store.Entry
@@ -121,7 +121,8 @@ func TestRoundTrip_TableComesBackFromItsView(t *testing.T) {
 		s := back.Stripe(h)
 		s.Lock()
 		if !s.Find(h, want.Key, &e) || !bytes.Equal(e.Value, want.Value) || e.Version != want.Version {
-			t.Errorf("%s is %q version %d", want.Key, e.Value, e.Version)
+			t.Errorf("Find(%s) = %q at version %d, want %q at version %d",
+				want.Key, e.Value, e.Version, want.Value, want.Version)
 		}
 		s.Unlock()
 	}
@@ -141,12 +142,12 @@ func TestWrite_LargeEntriesGoThroughASmallBuffer(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	check(t, err)
 	if got := after.TotalAlloc - before.TotalAlloc; got > 6<<20 {
-		t.Errorf("writing a value of %d bytes allocated %d", size, got)
+		t.Errorf("writing a %d-byte value allocated %d bytes, want at most 6 MiB", size, got)
 	}
 	_, got, err := collect(vfs.OS(), info.Path)
 	check(t, err)
 	if len(got) != 1 || !bytes.Equal(got[0].Value, value) {
-		t.Error("the value did not come back")
+		t.Error("the loaded value differs from the one that was written")
 	}
 }
 
@@ -162,7 +163,7 @@ func TestWrite_WritingAllocatesPerFileNotPerEntry(t *testing.T) {
 		})
 	}
 	if small, large := cost(10_000), cost(60_000); large > small+20 {
-		t.Errorf("10,000 entries take %v allocations, 60,000 take %v", small, large)
+		t.Errorf("Write made %v allocations for 10,000 entries and %v for 60,000, want at most 20 more", small, large)
 	}
 }
 
@@ -178,7 +179,8 @@ func TestLoad_AllocatesPerFileNotPerEntry(t *testing.T) {
 		})
 	}
 	if small, large := cost(10_000), cost(60_000); large > small+20 {
-		t.Errorf("10,000 entries take %v allocations, 60,000 take %v", small, large)
+		t.Errorf("Verify made %v allocations for 10,000 entries and %v for 60,000, want at most 20 more",
+			small, large)
 	}
 }
 
@@ -192,7 +194,7 @@ func TestWrite_StopsWhenItsContextEnds(t *testing.T) {
 		}
 	}}, WriteOptions{})
 	if !errors.Is(err, context.Canceled) || calls != 3 {
-		t.Errorf("after %d batches: %v", calls, err)
+		t.Errorf("Write stopped after %d calls to Next with error %v, want 3 calls and context.Canceled", calls, err)
 	}
 	assertNames(t, fs)
 }
@@ -215,7 +217,7 @@ func TestWrite_NothingIsPublishedWithoutTheNodesConsent(t *testing.T) {
 		},
 	})
 	if !errors.Is(err, no) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Write() = %v, want the error from BeforePublish", err)
 	}
 	assertNames(t, fs)
 }
@@ -224,7 +226,7 @@ func TestLoad_EntryFromTheFutureIsRefused(t *testing.T) {
 	fs := newMem(t)
 	_, err := Write(context.Background(), fs, testDir, testMeta(1, 9), numbered(10), WriteOptions{})
 	if err == nil || !strings.Contains(err.Error(), "version 10, beyond the snapshot's index 9") {
-		t.Errorf("error is %v", err)
+		t.Errorf("Write() = %v, want an error about the entry's version", err)
 	}
 	assertNames(t, fs)
 }
@@ -235,7 +237,7 @@ func TestWrite_CreatedComesFromTheClock(t *testing.T) {
 	info, err := Write(context.Background(), fs, testDir, testMeta(1, 10), numbered(10), WriteOptions{Now: func() time.Time { return now }})
 	check(t, err)
 	if info.Created != 1234567 {
-		t.Errorf("created %d", info.Created)
+		t.Errorf("Created = %d, want 1234567", info.Created)
 	}
 }
 
@@ -245,7 +247,7 @@ func assertNames(t testing.TB, fs vfs.FS, want ...string) {
 	got, err := fs.List(testDir)
 	check(t, err)
 	if !slices.Equal(got, want) {
-		t.Errorf("the directory holds %q, want %q", got, want)
+		t.Errorf("directory contains %q, want %q", got, want)
 	}
 }
 

@@ -18,7 +18,7 @@ func TestState_BeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
 	h := header{Meta: m, stateBytes: MaxStateBytes + 1}
 	_, err := writeFile(context.Background(), fs, pathOf(1, 10), h, nil, &WriteOptions{}, 0)
 	if err == nil || !strings.Contains(err.Error(), "the limit is 2147483646") {
-		t.Errorf("error is %v", err)
+		t.Errorf("writeFile() = %v, want an error that names the limit", err)
 	}
 	assertNames(t, fs)
 	m.State = make([]byte, 65<<20) // enough for a reply of the default max-value-bytes
@@ -26,7 +26,7 @@ func TestState_BeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
 	got, err := Verify(fs, info.Path)
 	check(t, err)
 	if !bytes.Equal(got.State, m.State) {
-		t.Errorf("%d bytes come back", len(got.State))
+		t.Errorf("loaded %d bytes of state, want the %d bytes that were written", len(got.State), len(m.State))
 	}
 }
 
@@ -41,10 +41,10 @@ func TestState_ListDoesNotReadTheState(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	check(t, err)
 	if len(infos) != 2 || infos[0].Err != nil || infos[0].State != nil || infos[1].State != nil || infos[1].Entries != 9 {
-		t.Errorf("listed %+v", infos)
+		t.Errorf("List() = %+v, want two valid snapshots without State", infos)
 	}
 	if got := after.TotalAlloc - before.TotalAlloc; got > 100_000 {
-		t.Errorf("listing allocated %d bytes", got)
+		t.Errorf("List allocated %d bytes, want at most 100,000", got)
 	}
 }
 
@@ -56,7 +56,7 @@ func TestState_MetaGroupIsAGroupLikeOthers(t *testing.T) {
 	for _, i := range []uint64{5, 10, 20} {
 		info := write(t, fs, meta(i), nil)
 		if info.Path != pathOf(0, i) || info.Entries != 0 {
-			t.Errorf("wrote %+v", info)
+			t.Errorf("Write() = %+v, want path %s and no entries", info, pathOf(0, i))
 		}
 	}
 	write(t, fs, testMeta(1, 3), numbered(3))
@@ -65,7 +65,7 @@ func TestState_MetaGroupIsAGroupLikeOthers(t *testing.T) {
 	infos, err := List(fs, testDir)
 	check(t, err)
 	if got := JoinIndex(infos, 0, 2); got != 10 {
-		t.Errorf("the log may go up to %d", got)
+		t.Errorf("JoinIndex() = %d, want 10", got)
 	}
 	flip(t, fs, pathOf(0, 20))
 	var states []int
@@ -77,7 +77,7 @@ func TestState_MetaGroupIsAGroupLikeOthers(t *testing.T) {
 	}})
 	check(t, err)
 	if l := loaded[0]; l.Group != 0 || l.Meta.Index != 10 || l.MustReach != 20 || len(l.Problems) != 1 || !slices.Equal(states, []int{10}) {
-		t.Errorf("loaded %+v, states %v", l, states)
+		t.Errorf("LoadAll() = %+v with state sizes %v, want a fallback from index 20 to 10 and sizes [10]", l, states)
 	}
 }
 
@@ -92,6 +92,7 @@ func TestState_FileWhoseStateIsBadIsSetAsideBeforeItIsOpened(t *testing.T) {
 	loaded, err := LoadAll(context.Background(), vfs.FS(fs), testDir, []uint32{1}, LoadOptions{Open: ts.open})
 	check(t, err)
 	if l := loaded[0]; l.Meta.Index != 10 || len(l.Meta.State) != 100 || len(l.Problems) != 1 || len(ts.opened) != 1 {
-		t.Errorf("loaded %+v, opened %d", l, len(ts.opened))
+		t.Errorf("LoadAll() = %+v with %d calls to Open, want a fallback to index 10 with one call",
+			l, len(ts.opened))
 	}
 }

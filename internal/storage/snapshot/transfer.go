@@ -43,7 +43,7 @@ func WriteForSend(
 	ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions,
 ) (f io.ReadCloser, info Info, err error) {
 	fail := func(err error) (io.ReadCloser, Info, error) {
-		return nil, Info{}, fmt.Errorf("snapshot: write group %d at index %d to send it: %w", m.Group, m.Index, err)
+		return nil, Info{}, fmt.Errorf("snapshot: write group %d at index %d for sending: %w", m.Group, m.Index, err)
 	}
 	tmp := temporary(dir, m)
 	info, err = writeFile(ctx, fs, tmp, newHeader(m, &o), img, &o, 0)
@@ -165,7 +165,7 @@ func (in *incoming) read(b []byte, off int64) error {
 	n, err := io.ReadFull(in.r, b)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("the sender ended after %d of %d bytes: %w", off+int64(n), in.size, io.ErrUnexpectedEOF)
+		return fmt.Errorf("the sender stopped after %d of %d bytes: %w", off+int64(n), in.size, io.ErrUnexpectedEOF)
 	case err != nil:
 		return fmt.Errorf("after %d of %d bytes: %w", off+int64(n), in.size, err)
 	}

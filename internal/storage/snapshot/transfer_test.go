@@ -28,7 +28,7 @@ func send(t testing.TB, fs vfs.FS, path string) ([]byte, Meta) {
 	b, err := io.ReadAll(f)
 	check(t, err)
 	if int64(len(b)) != size {
-		t.Fatalf("%d bytes are sent, %d were announced", len(b), size)
+		t.Fatalf("read %d bytes from OpenForSend, want the reported size %d", len(b), size)
 	}
 	return b, m
 }
@@ -42,10 +42,10 @@ func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 		meta Meta
 		img  *entries
 	}{
-		"entries":                 {testMeta(1, 40), numbered(40)},
-		"state and many blocks":   {withState(testMeta(3, 900), 300_000), incompressible(900, 1000, 1)},
-		"the meta group":          {withState(testMeta(0, 12), 5000), &entries{}},
-		"neither state nor entry": {testMeta(2, 1), &entries{}},
+		"entries":               {testMeta(1, 40), numbered(40)},
+		"state and many blocks": {withState(testMeta(3, 900), 300_000), incompressible(900, 1000, 1)},
+		"the meta group":        {withState(testMeta(0, 12), 5000), &entries{}},
+		"empty":                 {testMeta(2, 1), &entries{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			from := newMem(t)
@@ -60,17 +60,17 @@ func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 			}, ReceiveOptions{})
 			check(t, err)
 			if !reflect.DeepEqual(info, sent) || !equalMeta(meta, sent.Meta) {
-				t.Errorf("sent %+v, said %+v, received %+v", sent, meta, info)
+				t.Errorf("Write() = %+v, OpenForSend() = %+v, Receive() = %+v, want them to match", sent, meta, info)
 			}
 			want := sent.Meta
 			want.State = nil
 			want.Entries = 0
 			if !equalMeta(asked, want) {
-				t.Errorf("check was asked about %+v", asked)
+				t.Errorf("check was called with %+v, want %+v", asked, want)
 			}
 			assertNames(t, to, FileName(c.meta.Group, c.meta.Index))
 			if !bytes.Equal(readFile(t, to.CrashClone(nil), info.Path), b) {
-				t.Error("it is not durable as it was sent")
+				t.Error("after a power failure, the received file differs from the one that was sent")
 			}
 		})
 	}
@@ -85,10 +85,10 @@ func TestTransfer_SnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T)
 	size := written.Bytes
 	check(t, err)
 	if size != published.Bytes {
-		t.Errorf("%d bytes, a published one has %d", size, published.Bytes)
+		t.Errorf("WriteForSend wrote %d bytes, want %d, the same as Write", size, published.Bytes)
 	}
 	if infos, err := List(fs, testDir); err != nil || len(infos) != 0 {
-		t.Errorf("what is only sent counts as a snapshot: %v, %v", infos, err)
+		t.Errorf("List() = %v, %v, want no published snapshots", infos, err)
 	}
 	info, err := Receive(context.Background(), to, testDir, f, size, nil, ReceiveOptions{DutyCycle: NewDutyCycle(time.Now)})
 	check(t, err)
@@ -117,7 +117,7 @@ func TestTransfer_DropWhileASnapshotIsBeingSentIsNoErrorOfIts(t *testing.T) {
 	check(t, Drop(fs, testDir, 1))
 	b, err := io.ReadAll(f)
 	if err != nil || int64(len(b)) != size {
-		t.Errorf("%d of %d bytes, %v", len(b), size, err)
+		t.Errorf("read %d of %d bytes after Drop with error %v, want the whole file", len(b), size, err)
 	}
 	check(t, f.Close())
 }
@@ -136,7 +136,7 @@ func TestTransfer_PrunedSnapshotIsSentToItsEnd(t *testing.T) {
 	rest, err := io.ReadAll(f)
 	check(t, err)
 	if !bytes.Equal(append(half, rest...), want) {
-		t.Error("what was sent is not the file")
+		t.Error("the bytes that were sent differ from the original file")
 	}
 }
 
@@ -148,11 +148,11 @@ func TestTransfer_WhatCannotBeSentIsSaidBeforeItIs(t *testing.T) {
 		b[at] ^= 1
 		writeFileBytes(t, fs, pathOf(1, 41), b)
 		if f, _, _, err := OpenForSend(fs, pathOf(1, 41)); !errors.Is(err, ErrCorrupt) || f != nil {
-			t.Errorf("byte %d flipped: %v", at, err)
+			t.Errorf("OpenForSend() with byte %d flipped = %v, want ErrCorrupt", at, err)
 		}
 	}
 	if _, _, _, err := OpenForSend(fs, pathOf(1, 99)); err == nil {
-		t.Error("a file that is not there is sent")
+		t.Error("OpenForSend() of a missing file succeeded, want an error")
 	}
 }
 
@@ -165,18 +165,19 @@ func TestTransfer_DamageOnTheWayIsRefusedAndLeavesNothing(t *testing.T) {
 			bad := bytes.Clone(file)
 			bad[i] ^= 1 << (i % 8)
 			if _, err := receive(fs, bad, ReceiveOptions{}); !errors.Is(err, ErrCorrupt) {
-				t.Errorf("%s, byte %d: %v", name, i, err)
+				t.Errorf("%s: Receive() with byte %d flipped = %v, want ErrCorrupt", name, i, err)
 			}
 			_, err := Receive(context.Background(), fs, testDir, bytes.NewReader(file[:i]), int64(len(file)), nil, ReceiveOptions{})
 			if !errors.Is(err, io.ErrUnexpectedEOF) || !strings.Contains(err.Error(), fmt.Sprintf("after %d of %d bytes", i, len(file))) {
-				t.Errorf("%s, ended after %d: %v", name, i, err)
+				t.Errorf("%s: Receive() of a stream that stops after %d bytes = %v, want "+
+					"io.ErrUnexpectedEOF with the position", name, i, err)
 			}
 			if _, err := receive(fs, file[:i], ReceiveOptions{}); err == nil {
-				t.Errorf("%s, %d bytes announced and sent: it was received", name, i)
+				t.Errorf("%s: Receive() of the first %d bytes succeeded, want an error", name, i)
 			}
 		}
 		if _, err := receive(fs, append(bytes.Clone(file), 0), ReceiveOptions{}); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s, one byte more: %v", name, err)
+			t.Errorf("%s: Receive() with an extra byte = %v, want ErrCorrupt", name, err)
 		}
 		assertNames(t, fs)
 	}
@@ -189,7 +190,7 @@ func TestTransfer_NothingBeyondTheAnnouncedSizeIsRead(t *testing.T) {
 	_, err := Receive(context.Background(), fs, testDir, r, int64(len(file)), nil, ReceiveOptions{})
 	check(t, err)
 	if rest, _ := io.ReadAll(r); string(rest) != "the next message" {
-		t.Errorf("left is %q", rest)
+		t.Errorf("unread bytes after Receive = %q, want the whole next message", rest)
 	}
 }
 
@@ -208,18 +209,18 @@ func TestTransfer_WhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) 
 		says    string
 		read    int64 // maximum number of bytes that may be read
 	}{
-		"check says no":         {check: func(Meta) error { return no }, want: no, says: testDir, read: headerBytes},
-		"too small":             {size: headerBytes + footerBytes - 1, says: "header and footer alone take 192"},
-		"less than nothing":     {size: -5, says: "-5 bytes were announced"},
-		"not a snapshot":        {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt, says: "not a VegaDB snapshot", read: headerBytes},
-		"of a newer version":    {file: newer, want: ErrVersion, says: "version 2", read: headerBytes},
-		"the other side breaks": {file: []byte{}, size: 1000, want: io.ErrUnexpectedEOF, says: "after 0 of 1000 bytes"},
+		"check says no":      {check: func(Meta) error { return no }, want: no, says: testDir, read: headerBytes},
+		"too small":          {size: headerBytes + footerBytes - 1, says: "header and footer alone take 192"},
+		"negative size":      {size: -5, says: "-5 bytes were announced"},
+		"not a snapshot":     {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt, says: "not a VegaDB snapshot", read: headerBytes},
+		"newer version":      {file: newer, want: ErrVersion, says: "version 2", read: headerBytes},
+		"sender disconnects": {file: []byte{}, size: 1000, want: io.ErrUnexpectedEOF, says: "after 0 of 1000 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := newMem(t)
 			fs := vfs.Inject(disk, func(op vfs.Op) error {
 				if op.Kind.Changes() {
-					t.Errorf("%s of %s", op.Kind, op.Name)
+					t.Errorf("unexpected %s of %s, want no changes to the disk", op.Kind, op.Name)
 				}
 				return nil
 			})
@@ -232,10 +233,10 @@ func TestTransfer_WhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) 
 			r := bytes.NewReader(c.file)
 			_, err := Receive(context.Background(), fs, testDir, r, c.size, c.check, c.options)
 			if err == nil || (c.want != nil && !errors.Is(err, c.want)) || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("error is %v", err)
+				t.Errorf("Receive() = %v, want an error containing %q (wrapping %v)", err, c.says, c.want)
 			}
 			if read := r.Size() - int64(r.Len()); read > c.read {
-				t.Errorf("%d bytes were read", read)
+				t.Errorf("Receive read %d bytes, want at most %d", read, c.read)
 			}
 		})
 	}
@@ -250,19 +251,19 @@ func TestTransfer_ReceivedSnapshotIsPublishedOnlyWithConsent(t *testing.T) {
 		names, err := fs.List(testDir)
 		check(t, err)
 		if len(names) != 1 || !unfinished(names[0]) {
-			t.Fatalf("the directory holds %q", names)
+			t.Fatalf("directory contains %q, want one temporary file", names)
 		}
 		check(t, fs.SyncDir(testDir)) // persist the name; the contents must already be durable
 		if !bytes.Equal(readFile(t, fs.CrashClone(nil), testDir+"/"+names[0]), file) {
-			t.Error("it is not durable yet")
+			t.Error("the file's contents are not durable when BeforePublish is called")
 		}
 		if info.Path != testDir+"/"+names[0] || !bytes.Equal(info.State, sent.State) || info.Entries != 5 {
-			t.Errorf("asked about %+v", info)
+			t.Errorf("BeforePublish was called with %+v, want the temporary path, the state and 5 entries", info)
 		}
 		return no
 	}})
 	if !errors.Is(err, no) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Receive() = %v, want the error from BeforePublish", err)
 	}
 	assertNames(t, fs)
 }
@@ -313,12 +314,13 @@ func TestTransfer_CrashWhileReceivingLeavesTheOldSnapshotOrTheNew(t *testing.T) 
 			case l.Meta.Index == 50 && !published && equalEntries(got, numbered(50).all):
 			case l.Meta.Index == 90 && bytes.Equal(l.Meta.State, nextMeta.State) && equalEntries(got, incompressible(300, 1000, 9).all):
 			default:
-				t.Errorf("%s: index %d with %d entries (published: %v)", at, l.Meta.Index, len(got), published)
+				t.Errorf("%s: loaded index %d with %d entries (published: %v), want the complete new "+
+					"snapshot, or the old one if not published", at, l.Meta.Index, len(got), published)
 			}
 			names, err := left.List(testDir)
 			check(t, err)
 			if slices.ContainsFunc(names, unfinished) {
-				t.Errorf("%s: after the start the directory still holds %q", at, names)
+				t.Errorf("%s: directory contains %q after startup, want no temporary files", at, names)
 			}
 		})
 }
@@ -354,7 +356,8 @@ func TestTransfer_FailingDiskReceivesNothing(t *testing.T) {
 				continue
 			}
 			if !errors.Is(err, failure) || !strings.Contains(err.Error(), testDir) {
-				t.Errorf("%s of %s fails: Receive gives %v", failed.Kind, failed.Name, err)
+				t.Errorf("with %s of %s failing, Receive() = %v, want the injected error and the directory name",
+					failed.Kind, failed.Name, err)
 			}
 			if failed.Kind == vfs.OpSyncDir {
 				assertNames(t, disk, FileName(1, 90)) // complete, but possibly not durable
@@ -371,10 +374,10 @@ func TestTransfer_FullDiskGivesWhatWasReceivedBack(t *testing.T) {
 	file := readFile(t, source, write(t, source, testMeta(1, 400), incompressible(400, 1000, 3)).Path)
 	disk.SetLimit(200_000)
 	if _, err := receive(disk, file, ReceiveOptions{}); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Receive() on a full disk = %v, want ENOSPC", err)
 	}
 	if disk.Used() != 0 {
-		t.Errorf("%d bytes stay in use", disk.Used())
+		t.Errorf("disk usage after the failed transfer = %d bytes, want 0", disk.Used())
 	}
 	disk.SetLimit(10 << 20)
 	_, err := receive(disk, file, ReceiveOptions{})
@@ -399,7 +402,7 @@ func TestTransfer_ReceivingEndsWithTheContext(t *testing.T) {
 	_, err := Receive(ctx, fs, testDir, r, int64(len(file)), nil, ReceiveOptions{})
 	r.Close()
 	if !errors.Is(err, context.Canceled) {
-		t.Errorf("error is %v", err)
+		t.Errorf("Receive() = %v, want context.Canceled", err)
 	}
 	sender.Wait()
 	assertNames(t, fs)
@@ -419,7 +422,8 @@ func TestTransfer_ReceivingHoldsLittleOfALargeSnapshot(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	check(t, err)
 	if got := after.TotalAlloc - before.TotalAlloc; n < 20<<20 || got > 2<<20 {
-		t.Errorf("receiving a file of %d bytes allocated %d", n, got)
+		t.Errorf("receiving a %d-byte file allocated %d bytes, want at most 2 MiB for a file "+
+			"of 20 MiB or more", n, got)
 	}
 }
 
@@ -442,7 +446,7 @@ func TestTransfer_UnfinishedNamesAreRecognisedExactly(t *testing.T) {
 		FileName(1, 7) + ".0102030405060708.x": false,
 	} {
 		if got := unfinished(name); got != want {
-			t.Errorf("%s: unfinished %v", name, got)
+			t.Errorf("unfinished(%q) = %v, want %v", name, got, want)
 		}
 	}
 }
@@ -466,14 +470,14 @@ func FuzzReceive(f *testing.F) {
 			ReceiveOptions{})
 		runtime.ReadMemStats(&after)
 		if got, most := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+16*len(file))+6*gatheredBytes(file); got > most {
-			t.Errorf("%d bytes made receiving allocate %d", len(file), got)
+			t.Errorf("receiving %d bytes allocated %d bytes, want at most %d", len(file), got, most)
 		}
 		if err != nil {
 			assertNames(t, fs)
 			return
 		}
 		if again, err := Verify(fs, info.Path); err != nil || !reflect.DeepEqual(again, info) {
-			t.Errorf("received %+v, which verifies as %+v, %v", info, again, err)
+			t.Errorf("Receive() = %+v, but Verify() = %+v, %v", info, again, err)
 		}
 	})
 }

@@ -38,8 +38,8 @@ type cancellable interface {
 
 // ErrNoMemory is returned when a write is aborted because its view has retained too many old
 // values.
-var ErrNoMemory = errors.New("the values that changed during the snapshot have used up the memory limit of the " +
-	"container; try again, or lower memory-limit")
+var ErrNoMemory = errors.New("the container ran out of memory for the values that changed during the " +
+	"snapshot; try again, or lower memory-limit")
 
 // WriteOptions configures Write. All fields are optional.
 type WriteOptions struct {
@@ -123,7 +123,7 @@ func writeFile(
 	syncEvery int64,
 ) (Info, error) {
 	if h.stateBytes > MaxStateBytes {
-		return Info{}, fmt.Errorf("the group's state takes %d bytes, the limit is %d", len(h.State), MaxStateBytes)
+		return Info{}, fmt.Errorf("the group's state is %d bytes, but the limit is %d", len(h.State), MaxStateBytes)
 	}
 	f, err := fs.Create(tmp)
 	if err != nil {

@@ -74,7 +74,7 @@ func (w *fileWriter) add(e *store.Entry) error {
 	}
 	n := entryLen(w.h.Index, e)
 	if n > MaxEntryBytes {
-		return fmt.Errorf("an entry takes %d bytes, the limit is %d", n, uint64(MaxEntryBytes))
+		return fmt.Errorf("an entry is %d bytes, but the limit is %d", n, uint64(MaxEntryBytes))
 	}
 	if have := uint64(len(w.raw) - blockHeaderBytes); have > 0 && have+n > blockTargetBytes {
 		if err := w.flush(kindEntries); err != nil {

@@ -71,7 +71,7 @@ func checkTurns(t *testing.T, img *TableView, fields, last int, turn uint64) {
 		var c Collection
 		c.Open(s, h, []byte(key), KindHash, true)
 		if c.Len() != fields {
-			t.Errorf("%d fields", c.Len())
+			t.Errorf("hash %q has %d fields, want %d", key, c.Len(), fields)
 		}
 		for _, e := range c.From(0) {
 			var field int
@@ -81,7 +81,7 @@ func checkTurns(t *testing.T, img *TableView, fields, last int, turn uint64) {
 				want--
 			}
 			if got := binary.LittleEndian.Uint64(e.Value); got != want {
-				t.Errorf("field %d: turn %d, want %d", field, got, want)
+				t.Errorf("field %d was written in turn %d, want %d", field, got, want)
 			}
 		}
 		s.Unlock()
@@ -114,7 +114,8 @@ func TestCopies_InOtherTablesChangeIndependently(t *testing.T) {
 			change(other, float64(-round))
 			openLocked(other, "z", func(c *Collection) {
 				if c.Len() != members+1 || c.At(0).Score != float64(-round) || c.At(c.Len()-1).Score != float64(-round) {
-					t.Errorf("%d members with scores from %v to %v, want %d with %d", c.Len(), c.At(0).Score, c.At(c.Len()-1).Score, members+1, -round)
+					t.Errorf("copy has %d members with scores from %v to %v, want %d members with score %d",
+						c.Len(), c.At(0).Score, c.At(c.Len()-1).Score, members+1, -round)
 				}
 				checkTree(t, &c.main)
 			})

@@ -12,10 +12,10 @@ func TestBlob_IsNeverReadAsACollection(t *testing.T) {
 		table := New(Options{})
 		defer table.Close()
 		if err := table.Load(&Entry{Key: key, Value: value, Kind: kind}); err != nil {
-			t.Fatalf("kind %d: %v", kind, err)
+			t.Fatalf("kind %d: Load failed: %v", kind, err)
 		}
 		if table.Load(&Entry{Key: key, Kind: kind, Part: FirstPart}) == nil {
-			t.Errorf("kind %d: a part was accepted", kind)
+			t.Errorf("kind %d: Load of a FirstPart succeeded, want an error for a blob", kind)
 		}
 		h := table.Hash(key)
 		table.PrefetchElements(h, key, [][]byte{key, value})
@@ -26,7 +26,8 @@ func TestBlob_IsNeverReadAsACollection(t *testing.T) {
 		s.Find(h, key, &e)
 		c.View(&e)
 		if c.Len() != 0 || e.Exceeds(0, 0) || string(e.AppendValue(nil)) != string(value) {
-			t.Errorf("kind %d: %d elements", kind, c.Len())
+			t.Errorf("kind %d: Len() = %d, Exceeds(0, 0) = %v, value = %q; want 0, false, %q",
+				kind, c.Len(), e.Exceeds(0, 0), e.AppendValue(nil), value)
 		}
 		s.Unlock()
 	}

@@ -163,10 +163,10 @@ func TestChecksum_IsEqualForEqualDataWithAnotherHistory(t *testing.T) {
 		}
 		view.Close()
 		if got := checksumOf(other); got != want {
-			t.Errorf("after another history, the checksum is %x, want %x", got, want)
+			t.Errorf("checksum of the same data written differently = %x, want %x", got, want)
 		}
 		if got := checksumOf(loaded); got != want {
-			t.Errorf("after loading a view, the checksum is %x, want %x", got, want)
+			t.Errorf("checksum after loading a view = %x, want %x", got, want)
 		}
 	})
 }
@@ -184,13 +184,14 @@ func TestChecksum_IsEqualForAPackedValueAndATree(t *testing.T) {
 			k.put(table, tree)
 			table.Scan(0, 10, func(e *Entry) {
 				if e.Large() != tree {
-					t.Errorf("kind %d: the value is a tree: %v, want %v", kind, e.Large(), tree)
+					t.Errorf("kind %d: Large() = %v, want %v", kind, e.Large(), tree)
 				}
 			})
 			sums = append(sums, checksumOf(table))
 		}
 		if sums[0] != sums[1] {
-			t.Errorf("kind %d: the checksum is %x when packed, and %x as a tree", kind, sums[0], sums[1])
+			t.Errorf("kind %d: checksum is %x when packed and %x as a tree, want them to be equal",
+				kind, sums[0], sums[1])
 		}
 	}
 }
@@ -208,8 +209,8 @@ func TestChecksum_ChangesWithEverythingThatClientsCanSee(t *testing.T) {
 		{"version", all, func(k *logicalKey, _ *logicalElement) { k.meta.Version++ }},
 		{"expiry", all, func(k *logicalKey, _ *logicalElement) { k.meta.ExpireAt += checksumTime + 1 }},
 		{"existence", all, func(k *logicalKey, _ *logicalElement) { k.meta.ExpireAt = 1 }},
-		{"type of a blob", of(KindString), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindBloom }},
-		{"type of a collection", of(KindDocument), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindHash }},
+		{"blob type", of(KindString), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindBloom }},
+		{"collection type", of(KindDocument), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindHash }},
 		{"value or score", func(k uint8) bool { return k != KindSet },
 			func(_ *logicalKey, e *logicalElement) { e.value += "!" }},
 		{"field or member", of(KindHash, KindSet, KindSorted, KindStream, KindDocument),
@@ -217,8 +218,9 @@ func TestChecksum_ChangesWithEverythingThatClientsCanSee(t *testing.T) {
 		{"number of elements", func(k uint8) bool { return !IsBlob(k) },
 			func(k *logicalKey, _ *logicalElement) { k.elements = k.elements[1:] }},
 		{"order", of(KindList), func(k *logicalKey, _ *logicalElement) { slices.Reverse(k.elements[:2]) }},
-		{"expiry of a field", of(KindHash), func(_ *logicalKey, e *logicalElement) { e.expireAt += checksumTime + 1 }},
-		{"stream or its groups", of(KindStream), func(_ *logicalKey, e *logicalElement) { e.side = !e.side }},
+		{"field expiry", of(KindHash), func(_ *logicalKey, e *logicalElement) { e.expireAt += checksumTime + 1 }},
+		{"side flag of a stream element",
+			of(KindStream), func(_ *logicalKey, e *logicalElement) { e.side = !e.side }},
 	}
 	property.Check(t, func(t *rapid.T) {
 		for _, k := range drawKeys(t) {
@@ -232,7 +234,7 @@ func TestChecksum_ChangesWithEverythingThatClientsCanSee(t *testing.T) {
 				changed.elements = slices.Clone(k.elements)
 				c.change(&changed, &changed.elements[at])
 				if checksumOf(tableWith([]logicalKey{changed})) == before {
-					t.Fatalf("kind %d: the checksum has not changed with the %s", k.meta.Kind, c.name)
+					t.Fatalf("kind %d: changing the %s did not change the checksum", k.meta.Kind, c.name)
 				}
 			}
 		}
@@ -247,7 +249,7 @@ func TestChecksum_ChangesWhenTwoKeysExchangeTheirValues(t *testing.T) {
 		}))
 	}
 	if sum("1", "2") == sum("2", "1") {
-		t.Error("the checksum does not depend on which key has which member")
+		t.Error("swapping the members of two keys did not change the checksum")
 	}
 }
 
@@ -261,7 +263,8 @@ func TestChecksum_IsPartOfTheClusterVersion(t *testing.T) {
 	}
 	const want = 0x1a76045075d0d6c5
 	if got := checksumOf(tableWith(keys)); got != want {
-		t.Errorf("the checksum is %#x, want %#x: nodes of different builds would report a difference", got, uint64(want))
+		t.Errorf("checksum = %#x, want %#x; nodes running different builds would report a mismatch",
+			got, uint64(want))
 	}
 }
 
@@ -284,14 +287,14 @@ func TestChecksum_PausesWithinLargeValuesAndHoldsNoLock(t *testing.T) {
 		})
 		view.Close()
 		if want := checksumOf(tableWith([]logicalKey{k})); err != nil || got != want || pauses < size/partBytes {
-			t.Errorf("kind %d: checksum %x (%v) after %d pauses, want %x after at least %d",
+			t.Errorf("kind %d: Checksum = %x, %v after %d pauses, want %x, nil after at least %d",
 				kind, got, err, pauses, want, size/partBytes)
 		}
 
 		stop := errors.New("stop")
 		view = table.NewView()
 		if _, err := Checksum(view.Next, checksumTime, func() error { return stop }); err != stop {
-			t.Errorf("Checksum returns %v, want the error of pause", err)
+			t.Errorf("Checksum returned error %v, want %v from the pause function", err, stop)
 		}
 		view.Close()
 		table.Close()
@@ -317,11 +320,12 @@ func TestNearPressure_ComesBeforeAViewMakesWritesWait(t *testing.T) {
 	view := table.NewView()
 	defer view.Close()
 	if mem.NearPressure() {
-		t.Fatal("a full table is near the pressure before its view has any copy")
+		t.Fatal("NearPressure() = true for a full table before any write was saved for the view, want false")
 	}
 	for i := 0; !mem.NearPressure(); i++ {
 		if write(i); mem.holdsTooMuchGarbage(limit) || i == keys {
-			t.Fatalf("no warning after %d of %d keys were overwritten", i, keys)
+			t.Fatalf("NearPressure() = false after overwriting %d of %d keys, want true before "+
+				"writes are blocked", i, keys)
 		}
 	}
 }

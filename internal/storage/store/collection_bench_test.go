@@ -97,7 +97,7 @@ func BenchmarkCollection(b *testing.B) {
 					if at := i * 7919 % benchElements; kind == KindList {
 						c.At(at)
 					} else if _, ok := c.Get(x.name(at)); !ok {
-						b.Fatal("missing")
+						b.Fatalf("Get did not find element %d", at)
 					}
 				})
 			}

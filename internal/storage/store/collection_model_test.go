@@ -199,7 +199,7 @@ func (m *collectionModel) change(name string) {
 			m.c.Detach()
 			s.Delete(h, []byte(name))
 			if got := all(&m.c); !equalElements(sorted(p.kind, got), sorted(p.kind, p.elements)) {
-				m.Fatal("a detached collection has changed")
+				m.Fatal("the elements of a detached collection changed when its key was deleted")
 			}
 			m.c.Discard()
 			delete(m.want, name)
@@ -239,12 +239,12 @@ func (m *collectionModel) changeKeyed(c *Collection, p *plain, del bool) {
 	switch {
 	case del:
 		if got, want := c.Delete(key), p.delete(key); got != want {
-			m.Fatalf("Delete %q: %v", key, got)
+			m.Fatalf("Delete(%q) = %v, but the model returned the opposite", key, got)
 		}
 	case p.kind == KindSorted:
 		score := float64((m.rng.IntN(100) - 50) * m.rng.IntN(2)) // half of the members share the score 0
 		if got, want := c.SetScore(key, score), p.setScore(key, score); got != want {
-			m.Fatalf("SetScore %q: %v", key, got)
+			m.Fatalf("SetScore(%q) = %v, but the model returned the opposite", key, got)
 		}
 	case p.kind == KindHash && m.rng.IntN(3) == 0:
 		m.expireFields(c, p, key)
@@ -254,7 +254,7 @@ func (m *collectionModel) changeKeyed(c *Collection, p *plain, del bool) {
 			value = m.value()
 		}
 		if got, want := c.Set(key, value), p.set(key, value); got != want {
-			m.Fatalf("Set %q: %v", key, got)
+			m.Fatalf("Set(%q) = %v, but the model returned the opposite", key, got)
 		}
 	}
 }
@@ -265,7 +265,7 @@ func (m *collectionModel) expireFields(c *Collection, p *plain, key []byte) {
 	at := int64(m.rng.IntN(100))
 	i, ok := p.find(key)
 	if c.SetExpiry(key, at) != ok {
-		m.Fatalf("SetExpiry %q: %v", key, !ok)
+		m.Fatalf("SetExpiry(%q) = %v, but the model expects the opposite", key, !ok)
 	}
 	if ok {
 		p.elements[i].ExpireAt = at
@@ -340,7 +340,7 @@ func (m *collectionModel) compare(t *Table, want map[string]*plain) {
 		m.Fatal(err)
 	}
 	if t.Len() != len(want) {
-		m.Fatalf("%d entries, want %d", t.Len(), len(want))
+		m.Fatalf("table has %d entries, want %d", t.Len(), len(want))
 	}
 	for name, p := range want {
 		h := t.Hash([]byte(name))
@@ -368,15 +368,15 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
 			checkMembers(m, c)
 		}
 		if n := p.below(func(e Element) bool { return e.ExpireAt != 0 }); c.kind == KindHash && int(c.members.count) != n {
-			m.Fatalf("%s has %d times, want %d", name, c.members.count, n)
+			m.Fatalf("%s has %d entries in its expiry index, want %d", name, c.members.count, n)
 		}
 	}
 	if c.Len() != len(p.elements) || !equalElements(sorted(p.kind, got), sorted(p.kind, p.elements)) {
-		m.Fatalf("%s, op %d: %d elements%s\nwant %d%s", name, m.op, c.Len(), describe(got), len(p.elements), describe(p.elements))
+		m.Fatalf("%s after operation %d: got %d elements%s\nwant %d%s", name, m.op, c.Len(), describe(got), len(p.elements), describe(p.elements))
 	}
 	for i, e := range c.Back(len(got) - 1) {
 		if !bytes.Equal(e.Key, got[i].Key) || !bytes.Equal(e.Value, got[i].Value) {
-			m.Fatalf("%s: Back differs from From at %d", name, i)
+			m.Fatalf("%s: Back and From return different elements at index %d", name, i)
 		}
 	}
 	if p.kind == KindList {
@@ -384,28 +384,28 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
 	}
 	for i, e := range got {
 		if found, ok := c.Get(e.Key); !ok || !bytes.Equal(found.Value, e.Value) || found.Score != e.Score || found.ExpireAt != e.ExpireAt {
-			m.Fatalf("%s: Get %q: %v", name, e.Key, ok)
+			m.Fatalf("%s: Get(%q) does not match the element returned by From (found: %v)", name, e.Key, ok)
 		}
 		if p.kind == KindSorted {
 			if r, ok := c.Rank(e.Key); !ok || r != i {
-				m.Fatalf("%s: Rank %q: %d, %v, want %d", name, e.Key, r, ok, i)
+				m.Fatalf("%s: Rank(%q) = %d, %v, want %d, true", name, e.Key, r, ok, i)
 			}
 		}
 	}
 	if _, ok := c.Get([]byte("absent")); ok {
-		m.Fatalf("%s has an absent key", name)
+		m.Fatalf("%s: Get found a key that was never added", name)
 	}
 	for _, orEqual := range []bool{false, true} {
 		if score := float64(m.rng.IntN(110) - 55); p.kind == KindSorted {
 			want := p.below(func(e Element) bool { return e.Score < score || (orEqual && e.Score == score) })
 			if got := c.BelowScore(score, orEqual); got != want {
-				m.Fatalf("%s: BelowScore(%v, %v): %d, want %d", name, score, orEqual, got, want)
+				m.Fatalf("%s: BelowScore(%v, %v) = %d, want %d", name, score, orEqual, got, want)
 			}
 		}
 		if key := m.key(); p.kind == KindStream {
 			want := p.below(func(e Element) bool { return bytes.Compare(e.Key, key) < 0 || (orEqual && bytes.Equal(e.Key, key)) })
 			if got := c.BelowKey(key, orEqual); got != want {
-				m.Fatalf("%s: BelowKey(%q, %v): %d, want %d", name, key, orEqual, got, want)
+				m.Fatalf("%s: BelowKey(%q, %v) = %d, want %d", name, key, orEqual, got, want)
 			}
 		}
 	}
@@ -424,10 +424,10 @@ func (m *collectionModel) end() {
 	for m.table.nodes.sweep(1000) {
 	}
 	if n := m.table.nodes.bytes; n != 0 {
-		m.Fatalf("%d bytes of nodes are left", n)
+		m.Fatalf("node heap holds %d bytes after all keys were deleted, want 0", n)
 	}
 	m.table.Close()
 	if n := m.mem.Used(); n != 0 {
-		m.Fatalf("%d bytes are counted as used", n)
+		m.Fatalf("Used() = %d after Close, want 0", n)
 	}
 }

@@ -25,12 +25,12 @@ func TestCollection_KeepsItsElements(t *testing.T) {
 		order = append(order, string(e.Key))
 	}
 	if !slices.Equal(order, []string{"c", "a", "b"}) {
-		t.Error(order)
+		t.Errorf("members = %v, want [c a b]", order)
 	}
 	c.Cut(0, 3)
 	c.Close(Meta{Version: 2})
 	if s.Find(h, key, new(Entry)) {
-		t.Error("an empty collection stays")
+		t.Error("the key still exists after all elements were removed, want it to be deleted")
 	}
 }
 
@@ -53,7 +53,7 @@ func TestCollection_MemberMovesWithItsScore(t *testing.T) {
 		order = append(order, string(e.Key))
 	}
 	if !slices.Equal(order, []string{"b", "c", "a"}) {
-		t.Error(order)
+		t.Errorf("members = %v, want [b c a]", order)
 	}
 	c.Discard()
 }

@@ -218,7 +218,7 @@ func (s *shard) slotOf(ref uint32) *uint32 {
 			return p
 		}
 	}
-	panic("store: a block is in use, but no slot points at it")
+	panic("store: a block is in use, but no slot refers to it")
 }
 
 func slotIn(b *bucket, ref uint32) *uint32 {

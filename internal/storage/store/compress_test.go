@@ -60,10 +60,10 @@ func TestCompression_EditedStringsAreCompressedAgain(t *testing.T) {
 		}
 	})
 	if n := table.mem.Decompressions(); n != keys {
-		t.Errorf("%d decompressions, want one for each of the %d strings", n, keys)
+		t.Errorf("Decompressions() = %d, want one for each of the %d strings", n, keys)
 	}
 	if got := table.Stats().Data; got > want+2*minEditedBytes {
-		t.Errorf("the edited strings take %d bytes, want about %d", got, want)
+		t.Errorf("Data = %d after editing the strings, want about %d", got, want)
 	}
 	table.LockAll()
 	table.SwapLocked(0, 1, 1)
@@ -71,7 +71,7 @@ func TestCompression_EditedStringsAreCompressedAgain(t *testing.T) {
 	table.Sweep(0, 1)
 	table.Sweep(0, 1)
 	if got := table.Stats().Data; got != want {
-		t.Errorf("the strings take %d bytes after two sweeps, want %d as without edits", got, want)
+		t.Errorf("Data = %d after two sweeps, want %d, the same as without edits", got, want)
 	}
 }
 
@@ -89,6 +89,7 @@ func TestCompression_PinnedValueOutlivesItsEntry(t *testing.T) {
 	s.Unlock()
 	defer pinned.Release()
 	if pinned.Copied > len(value)/10 || !pinned.Load() || !bytes.Equal(pinned.Value, value) {
-		t.Errorf("Pin has copied %d bytes, and the value starts with %.10q", pinned.Copied, pinned.Value)
+		t.Errorf("Pin copied %d bytes and the value starts with %.10q, want a compressed copy of "+
+			"the original value", pinned.Copied, pinned.Value)
 	}
 }

@@ -14,7 +14,8 @@ func payDebt(t *testing.T, tables ...*Table) {
 		for _, table := range tables {
 			for steps := 0; table.CompactStep(); steps++ {
 				if round == rounds || steps > 1000 {
-					t.Fatalf("compaction still has work in round %d, after %d steps", round, steps)
+					t.Fatalf("CompactStep still reports more work in round %d after %d steps, want "+
+						"it to become idle", round, steps)
 				}
 			}
 		}
@@ -62,7 +63,8 @@ func wantCompact(t *testing.T, table *Table) {
 	t.Helper()
 	mustCheck(t, table)
 	if s := table.Stats(); s.Held+s.Dirty > s.Bytes+s.Bytes/8+minDebt {
-		t.Errorf("%d bytes are resident for %d in use", s.Held+s.Dirty, s.Bytes)
+		t.Errorf("%d bytes are resident for %d bytes in use, want at most 1/8 plus minDebt more",
+			s.Held+s.Dirty, s.Bytes)
 	}
 }
 
@@ -76,7 +78,7 @@ func TestCompactStep_ReturnsTheMemoryOfEveryKindAndThenRests(t *testing.T) {
 			payDebt(t, table)
 			wantCompact(t, table)
 			if checksumOfTable(table) != before {
-				t.Error("compaction has changed the data")
+				t.Error("the table's checksum changed during compaction")
 			}
 		})
 	}
@@ -89,7 +91,7 @@ func TestCompactStep_ReturnsWhatWasDeletedDuringAPass(t *testing.T) {
 	del(table, "list")
 	for table.sweep.debt.pass.phase != trimNodes {
 		if !table.CompactStep() {
-			t.Fatal("the deleted list has not started a pass")
+			t.Fatal("CompactStep() = false after deleting a large list, want it to run a compaction pass")
 		}
 	}
 	deleteFourFifths(table)

@@ -31,7 +31,8 @@ func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	copyLocked(b, a, "z")
 	a.Clear()
 	if sweep(); a.Bytes() > both*2/3 || b.Bytes() > both/10 {
-		t.Errorf("%d and %d bytes for one of two collections with %d", a.Bytes(), b.Bytes(), both)
+		t.Errorf("after Clear, a uses %d bytes and b uses %d; want only one collection left of the two "+
+			"that used %d bytes", a.Bytes(), b.Bytes(), both)
 	}
 	var want []byte
 	openLocked(b, "z", func(c *Collection) { want = c.AppendTo(nil) })
@@ -47,14 +48,16 @@ func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	img.Close()
 	openLocked(loaded, "z", func(c *Collection) {
 		if c.Len() != 5000 || !bytes.Equal(c.AppendTo(nil), want) {
-			t.Errorf("the view has other members, %d", c.Len())
+			t.Errorf("the view's collection (%d members) differs from the 5000 members that it had "+
+				"when the view began", c.Len())
 		}
 	})
 	if sweep(); a.Bytes() != 0 || a.nodes.lent.Load() != 0 {
-		t.Errorf("%d bytes and %d users are left", a.Bytes(), a.nodes.lent.Load())
+		t.Errorf("after closing the view, a has %d bytes and %d users in other tables, want 0 and 0",
+			a.Bytes(), a.nodes.lent.Load())
 	}
 	a.Close()
 	if b.Close(); mem.Used() != 0 {
-		t.Errorf("%d bytes after Close", mem.Used())
+		t.Errorf("Used() = %d after Close, want 0", mem.Used())
 	}
 }

@@ -56,7 +56,7 @@ func appendPart(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-var errCollection = errors.New("store: the encoding of a collection is damaged")
+var errCollection = errors.New("store: corrupt collection encoding")
 
 // Load replaces the collection's elements with those in b, which must have been encoded by
 // AppendTo. If Load returns an error, the collection may contain some of the new elements.

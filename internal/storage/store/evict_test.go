@@ -29,14 +29,14 @@ func traces() []trace {
 	at := uint64(0)
 	return []trace{
 		{"zipfian", zipf.Uint64},
-		{"zipfian, one in three a scan", func() uint64 {
+		{"zipfian with one-third scans", func() uint64 {
 			if r.IntN(3) == 0 {
 				scan++
 				return scan
 			}
 			return zipf.Uint64()
 		}},
-		{"popular for a time", func() uint64 {
+		{"temporarily popular", func() uint64 {
 			at++
 			return at/40 + uint64(math.Abs(r.NormFloat64())*6_000)
 		}},
@@ -144,7 +144,7 @@ func TestEviction_KeepsTheKeysInUse(t *testing.T) {
 		lru := lruRatio(exact.next, cached, reads)
 		t.Logf("%s: hit ratio %.3f, exact LRU %.3f", exact.name, got, lru)
 		if got < lru-0.02 {
-			t.Errorf("%s: hit ratio %.3f, exact LRU %.3f", exact.name, got, lru)
+			t.Errorf("%s: hit ratio = %.3f, want at most 0.02 below the %.3f of exact LRU", exact.name, got, lru)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func TestSample_ConsecutiveWindowsHaveEachEntryOnce(t *testing.T) {
 	}
 	for i := range entries {
 		if n := seen[strconv.Itoa(i)]; n != 1 {
-			t.Fatalf("key %d was sampled %d times", i, n)
+			t.Fatalf("key %d was sampled %d times, want 1", i, n)
 		}
 	}
 }
@@ -187,14 +187,15 @@ func TestAge_NeverFallsWithoutAUse(t *testing.T) {
 		tab.Sample(Window{}.Next(1), false, func(c *Candidate) {
 			switch key := string(c.Key); {
 			case key == "idle" && c.Age < idle, key == "799" && c.Age > 1:
-				t.Fatalf("round %d: %s has the age %d; idle had %d", round, key, c.Age, idle)
+				t.Fatalf("round %d: key %s has age %d; want at least %d for the idle key and at most 1 "+
+					"for the newest key", round, key, c.Age, idle)
 			case key == "idle":
 				idle = c.Age
 			}
 		})
 	}
 	if idle != MaxAge {
-		t.Errorf("an entry without any use has the age %d", idle)
+		t.Errorf("age of an unused entry = %d, want %d", idle, MaxAge)
 	}
 }
 
@@ -224,7 +225,7 @@ func TestGeneration_EndsWhenLargeValuesHaveFilledAnEighthOfTheLimit(t *testing.T
 		{what: "two pages", pages: 2},
 		{what: "two more pages", pages: 2, ends: true},
 		{what: "many short-lived pages", pages: 20, shortLived: true},
-		{what: "the eviction of four pages for new ones", evicted: 4 * page, ends: true},
+		{what: "evicting four pages to store new ones", evicted: 4 * page, ends: true},
 	} {
 		before := mem.generation.Load()
 		for range step.pages {
@@ -239,7 +240,8 @@ func TestGeneration_EndsWhenLargeValuesHaveFilledAnEighthOfTheLimit(t *testing.T
 		late := mem.GenerationLate()
 		mem.NextGeneration([]*Table{table})
 		if ended := mem.generation.Load() != before; late != step.ends || ended != step.ends {
-			t.Errorf("after %s, the generation is late: %v, and has ended: %v; want %v", step.what, late, ended, step.ends)
+			t.Errorf("after %s: GenerationLate() = %v and generation ended = %v, want both %v",
+				step.what, late, ended, step.ends)
 		}
 	}
 }

@@ -27,14 +27,14 @@ func TestFieldExpiry_IsEncoded(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !equalElements(sorted(KindHash, all(&a)), sorted(KindHash, all(&b))) {
-			t.Errorf("%d fields: the copy differs", fields)
+			t.Errorf("%d fields: the decoded hash differs from the original", fields)
 		}
 		if got, want := b.Expired(1500), (min(fields, 501)+2)/3; got != want {
-			t.Errorf("%d fields: %d have expired, want %d", fields, got, want)
+			t.Errorf("%d fields: Expired(1500) = %d, want %d", fields, got, want)
 		}
 		b.Set([]byte("field 0"), nil)
 		if e, _ := b.Get([]byte("field 0")); e.ExpireAt != 0 {
-			t.Error("a new value keeps the expiry of the old one")
+			t.Errorf("ExpireAt = %d after Set replaced the value, want 0", e.ExpireAt)
 		}
 		a.Discard()
 		b.Discard()
@@ -83,7 +83,8 @@ func TestExpiredFields_SkipsOtherKeysAcrossSplitsAndMerges(t *testing.T) {
 			calls++
 		}
 		if hashes != wantHashes || calls > maxCalls {
-			t.Errorf("at %d: found %d hashes in %d calls, want %d in %d", now, hashes, calls, wantHashes, maxCalls)
+			t.Errorf("at time %d: found %d hashes in %d calls, want %d hashes in at most %d calls",
+				now, hashes, calls, wantHashes, maxCalls)
 		}
 	}
 	const others = 20_000

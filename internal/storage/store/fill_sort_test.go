@@ -20,7 +20,7 @@ func TestSortPlaces_IsASort(t *testing.T) {
 		}
 		want := slices.SortedFunc(slices.Values(places), compare)
 		if got := sortPlaces(places, compare); !slices.Equal(got, want) {
-			t.Fatalf("got %v, want %v", got, want)
+			t.Fatalf("bucketSort = %v, want %v", got, want)
 		}
 	})
 }

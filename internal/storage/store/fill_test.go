@@ -71,10 +71,11 @@ func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 		}
 		s.Unlock()
 		if !bytes.Equal(values[0], values[1]) || packed[0] != packed[1] {
-			t.Fatalf("seed %d, kind %d: %d elements, packed %v:\n%q\n%q", seed, kind, len(elements), packed, values[0], values[1])
+			t.Fatalf("seed %d, kind %d: Fill and Add differ for %d elements (packed: %v):\nFill: %q\nAdd:  %q",
+				seed, kind, len(elements), packed, values[0], values[1])
 		}
 		if err := table.check(); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatalf("seed %d: invariant violated: %v", seed, err)
 		}
 		table.Close()
 	}
@@ -104,13 +105,14 @@ func TestFillStream_EqualsAddingElementsOneByOne(t *testing.T) {
 		}
 		filled.FillStream(&all)
 		if a, b := filled.AppendTo(nil), single.AppendTo(nil); !bytes.Equal(a, b) || filled.large != single.large {
-			t.Fatalf("seed %d: trees %v, %v:\n%q\n%q", seed, filled.large, single.large, a, b)
+			t.Fatalf("seed %d: FillStream and Set differ (tree form: %v and %v):\nFillStream: %q\nSet:        %q",
+				seed, filled.large, single.large, a, b)
 		}
 		filled.Close(Meta{Version: 1})
 		single.Close(Meta{Version: 1})
 		s.Unlock()
 		if err := table.check(); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatalf("seed %d: invariant violated: %v", seed, err)
 		}
 		table.Close()
 	}

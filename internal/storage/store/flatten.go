@@ -57,7 +57,7 @@ func (f *flattener) read() Entry {
 	return e
 }
 
-var errPart = errors.New("store: a part of a large collection is damaged")
+var errPart = errors.New("store: a part of a large collection is corrupt")
 
 // appendPart appends the elements in a part to the collection's trees. It does not reserve spare
 // capacity in the leaves, because the original collection may have had none (after Fill, for

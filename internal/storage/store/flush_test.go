@@ -28,19 +28,21 @@ func TestClearDatabase_LowersDataImmediatelyAndFreesMemoryLater(t *testing.T) {
 	flushDatabase(table, 0)
 	mustCheck(t, table)
 	if got := table.Stats(); got.Bytes != before.Bytes || got.Data > before.Data/3 || got.Kinds[KindList] != 0 {
-		t.Errorf("the flush changed %+v to %+v, want the same bytes in use, but less data and no list", before, got)
+		t.Errorf("flush changed the stats from %+v to %+v, want the same Bytes, much less "+
+			"Data and no list", before, got)
 	}
 
 	// The purge must not copy the surviving keys into a view that was opened after the flush.
 	view := table.NewView()
 	defer view.Close()
 	if !mem.AwaitsPurge() {
-		t.Fatal("AwaitsPurge = false after a flush")
+		t.Fatal("AwaitsPurge() = false after a flush, want true")
 	}
 	table.FreeGarbage()
 	mustCheck(t, table)
 	if got := table.Stats(); mem.AwaitsPurge() || got.Bytes != got.Data || mem.saved.Load() != 0 {
-		t.Errorf("after the purge: %+v, and %d bytes in the view; want no garbage", got, mem.saved.Load())
+		t.Errorf("after the purge, stats are %+v and %d bytes are saved for the view; want no garbage and 0 bytes",
+			got, mem.saved.Load())
 	}
 }
 
@@ -53,7 +55,7 @@ func TestClearDatabase_RepeatedFlushesNeedBoundedMemoryWithoutSweep(t *testing.T
 		flushDatabase(table, 1)
 	}
 	if got := table.Bytes(); got > 2*before {
-		t.Errorf("the table has grown from %d to %d bytes, want at most twice the size", before, got)
+		t.Errorf("table grew from %d to %d bytes, want at most double", before, got)
 	}
 }
 
@@ -70,7 +72,7 @@ func TestUndo_DoesNotRestoreThePurgedValueOfAKey(t *testing.T) {
 	})
 	table.FreeGarbage()
 	if got := table.Stats(); got.Entries != 100 || got.Bytes != got.Data {
-		t.Errorf("after the rollback: %+v, want 100 entries and no leaked nodes", got)
+		t.Errorf("stats after the rollback = %+v, want 100 entries and no leaked nodes", got)
 	}
 }
 
@@ -82,6 +84,6 @@ func TestClearDatabase_KeysStayFlushedWhenTheirSegmentSplits(t *testing.T) {
 	fillDatabase(table, 1, 100, 1000)
 	mustCheck(t, table)
 	if _, found := get(table, string(counterKey(0))); found {
-		t.Error("a flushed key is visible again")
+		t.Error("a flushed key became visible again after its segment split")
 	}
 }

@@ -127,7 +127,8 @@ func TestLoad_NeedsAtMostTwoPercentMoreThanTheOriginal(t *testing.T) {
 		mustCheck(t, loaded)
 		// The tables have different hash seeds, so the loaded one may need an extra segment.
 		if was, now := original.Stats().Data, loaded.Stats().Data; now > was+max(was/50, pageSize) {
-			t.Errorf("%+v: the loaded table has %d bytes, %.3f times the original", d, now, float64(now)/float64(was))
+			t.Errorf("%+v: loaded table has %d bytes, %.3f times the original; want at most 1.02 times",
+				d, now, float64(now)/float64(was))
 		}
 		original.Close()
 		loaded.Close()
@@ -156,7 +157,8 @@ func TestCompaction_HardlyRaisesResidentMemory(t *testing.T) {
 			more = passes[rng.IntN(len(passes))].step(table)
 			raised = max(raised+memory.Resident()-before, 0)
 			if raised > compactionSlack {
-				t.Fatalf("%+v: compaction has raised resident memory by %d bytes", d, raised)
+				t.Fatalf("%+v: compaction increased resident memory by %d bytes, want at most "+
+					"compactionSlack", d, raised)
 			}
 			return more
 		}

@@ -97,7 +97,8 @@ func sameOrder(t *testing.T, a, b *Table, name string) {
 	openLocked(a, name, func(c *Collection) { elements, large = all(c), c.large })
 	openLocked(b, name, func(c *Collection) {
 		if got := all(c); !equalElements(got, elements) || c.large != large {
-			t.Fatalf("%s is large: %v, %v\n%s\n%s", name, c.large, large, describe(got), describe(elements))
+			t.Fatalf("%s differs between the tables (tree form: %v and %v):\n%s\n%s",
+				name, c.large, large, describe(got), describe(elements))
 		}
 	})
 }
@@ -146,7 +147,8 @@ func TestCollection_ScanReturnsEveryRemainingElement(t *testing.T) {
 			}
 			for i := range 100 {
 				if n := seen[fmt.Sprint("stays", i)]; n > 1 || (n == 0 && (i >= 95 || seed%2 == 1)) {
-					t.Errorf("%s, seed %d: element %d is seen %d times", name, seed, i, n)
+					t.Errorf("%s, seed %d: element %d was returned %d times, want once (or at most once if "+
+						"it was deleted)", name, seed, i, n)
 				}
 			}
 			tab.Close()

@@ -35,6 +35,6 @@ func TestGrowth_SplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
 	}
 	t.Logf("at most %d splits in %d inserts, %d entries per segment at the end", most, window, keys/segments())
 	if most > 45 { // typically about 30, or 60 if segments split only when full
-		t.Errorf("%d splits in %d inserts: they come in waves", most, window)
+		t.Errorf("%d splits within %d inserts, want at most 45; splits are occurring in bursts", most, window)
 	}
 }

@@ -63,7 +63,7 @@ func TestIdleTime_SurvivesGrowthAndCompactionBesideBusyKeys(t *testing.T) {
 	for range 2 {
 		each(3*keys, func(s *Stripe, h uint64, key []byte, idle bool) {
 			if got := s.IdleTime(h, key); (got > 59*time.Second) != idle {
-				t.Errorf("IdleTime(%s) = %v, want a minute: %v", key, got, idle)
+				t.Errorf("IdleTime(%s) = %v; want about a minute only for idle keys (idle: %v)", key, got, idle)
 			}
 			if !idle {
 				s.Delete(h, key)

@@ -45,7 +45,8 @@ func TestList_ShortAndLongElementsShareTheLeavesOfAList(t *testing.T) {
 			}
 			for i := 0; i < len(want) && step%10 == 0; i++ {
 				if got := c.At(i).Value; !bytes.Equal(got, want[i]) || c.Len() != len(want) {
-					t.Fatalf("step %d: element %d of %d is %.20q, want %.20q of %d", step, i, c.Len(), got, want[i], len(want))
+					t.Fatalf("step %d: element %d of %d is %.20q, want %.20q in a list of length %d",
+						step, i, c.Len(), got, want[i], len(want))
 				}
 			}
 		})

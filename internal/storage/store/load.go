@@ -104,7 +104,7 @@ func (s *Stripe) Load(h uint64, e *Entry) error {
 	m := Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}
 	if e.Part == Whole {
 		if !IsBlob(e.Kind) && !packed(e.Value).valid(e.Kind) {
-			return fmt.Errorf("store: the value of %.100q is damaged", e.Key)
+			return fmt.Errorf("store: the value of key %.100q is corrupt", e.Key)
 		}
 		s.Put(h, e.Key, e.Value, m)
 		s.noteFieldExpiry(h, e.Key, e.firstFieldExpiry())

@@ -30,7 +30,7 @@ func TestData_EqualsTheMemoryNeededAfterARestart(t *testing.T) {
 	want := func(after string, megabytes int64) {
 		t.Helper()
 		if got := (mem.Data() + 500_000) / 1_000_000; got != megabytes {
-			t.Errorf("after %s: %d bytes of data, want about %d MB", after, mem.Data(), megabytes)
+			t.Errorf("after %s: Data() = %d, want about %d MB", after, mem.Data(), megabytes)
 		}
 	}
 	putList(tab, "a", 2000)
@@ -43,14 +43,14 @@ func TestData_EqualsTheMemoryNeededAfterARestart(t *testing.T) {
 	withKey(tab, "s", func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, 1_000_000), Meta{}) })
 	view := tab.NewView()
 	deleteKey(tab, "a")
-	want("deleting the original beside a view", 3)
+	want("deleting the original while a view is open", 3)
 	deleteKey(tab, "s")
-	want("deleting a string that the view keeps", 2)
+	want("deleting a string that the view retains", 2)
 	tab.Clear()
 	want("Clear", 0)
 	view.Close()
 	if mem.Data() != 0 {
-		t.Errorf("%d bytes of data after the end of the view", mem.Data())
+		t.Errorf("Data() = %d after closing the view, want 0", mem.Data())
 	}
 }
 
@@ -64,12 +64,13 @@ func TestUnderPressure_WhileViewsOrDeletedTreesTakeTooMuch(t *testing.T) {
 	putList(tab, "new", 10_000)
 	maintain(tab)
 	if mem.Over() || !mem.UnderPressure() {
-		t.Errorf("beside a view: %d bytes of data, %d in use, strained: %v", mem.Data(), mem.Used(), mem.UnderPressure())
+		t.Errorf("with a view open: Data() = %d, Used() = %d, UnderPressure() = %v; want pressure without "+
+			"exceeding the limit", mem.Data(), mem.Used(), mem.UnderPressure())
 	}
 	view.Close()
 	maintain(tab)
 	if mem.UnderPressure() {
-		t.Errorf("%d bytes are still in use", mem.Used())
+		t.Errorf("UnderPressure() = true after closing the view (Used() = %d), want false", mem.Used())
 	}
 }
 
@@ -89,7 +90,8 @@ func TestMaintain_KeepsFragmentedMemoryBelowTwiceTheLimit(t *testing.T) {
 			maintain(tab)
 		}
 		if mapped := tab.Stats().Mapped; mapped > limit*3/2 {
-			t.Fatalf("values of %d bytes: %d bytes are mapped for a limit of %d", size, mapped, limit)
+			t.Fatalf("with %d-byte values, %d bytes are mapped, want at most 1.5 times the limit of %d",
+				size, mapped, limit)
 		}
 		for i := range n {
 			if i%10 != 0 {
@@ -118,7 +120,7 @@ func TestResident_FollowsTheHeapsAndEndsAtZero(t *testing.T) {
 	deleteKey(tab, "list")
 	view.Close()
 	tab.Compact()
-	check("a view and a compaction")
+	check("closing a view and compacting")
 	putList(tab, "list", 3000)
 	deleteKey(tab, "list")
 	tab.FreeGarbage()

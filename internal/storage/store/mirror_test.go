@@ -97,17 +97,19 @@ func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
 		to.SetTime(int64(index))
 		want := mirrored(from)
 		if grown := mem.Data() - before; counted != to.Stats().Data || grown < counted/2 {
-			t.Errorf("Data has grown by %d bytes, %d were announced", grown, counted)
+			t.Errorf("Complete reported %d bytes and Data grew by %d, want about %d for both",
+				counted, grown, to.Stats().Data)
 		}
 		change(1000) // must not affect the nodes that the tables share
 		from.Clear()
 		if got := mirrored(to); !maps.Equal(got, want) || len(got) == 0 {
-			t.Errorf("seed %d: the %d copies differ from the %d entries", seed, len(got), len(want))
+			t.Errorf("seed %d: the %d entries in the destination differ from the %d that the source "+
+				"had at Complete", seed, len(got), len(want))
 		}
 		to.Close()
 		from.Close()
 		if mem.Used() != 0 || mem.Data() != 0 {
-			t.Errorf("%d bytes and %d bytes of data are left", mem.Used(), mem.Data())
+			t.Errorf("after Close: Used() = %d, Data() = %d, want 0 and 0", mem.Used(), mem.Data())
 		}
 	}
 }
@@ -133,11 +135,11 @@ func TestMirror_BreaksWhenAllKeysChange(t *testing.T) {
 		change(from)
 		from.UnlockAll()
 		if !m.Broken() || to.Len() != 2 {
-			t.Errorf("%s: broken %v, %d copies", name, m.Broken(), to.Len())
+			t.Errorf("%s: Broken() = %v with %d entries copied, want true and 2", name, m.Broken(), to.Len())
 		}
 		m.Abort()
 		if to.Len() != 0 {
-			t.Errorf("%s: %d copies are left", name, to.Len())
+			t.Errorf("%s: destination has %d entries after Abort, want 0", name, to.Len())
 		}
 		to.Close()
 		from.Close()

@@ -92,7 +92,7 @@ func (m *tableModel) put(t *rapid.T) {
 		m.locked(key, func(s *Stripe, h uint64) {
 			_, had := m.want[string(key)]
 			if created := s.Put(h, key, value, meta); created == had {
-				t.Fatalf("Put of %q created: %v, was there: %v", key, created, had)
+				t.Fatalf("Put(%q) = %v, want %v", key, created, !had)
 			}
 		})
 		m.want[string(key)] = modelEntry{string(value), meta}
@@ -109,7 +109,7 @@ func (m *tableModel) append(t *rapid.T) {
 	}
 	m.locked(key, func(s *Stripe, h uint64) {
 		if n := s.Append(h, key, tail, meta); n != len(e.value) {
-			t.Fatalf("Append to %q: %d bytes, want %d", key, n, len(e.value))
+			t.Fatalf("Append(%q) = %d, want %d", key, n, len(e.value))
 		}
 	})
 	m.want[string(key)] = e
@@ -127,7 +127,7 @@ func (m *tableModel) writeAt(t *rapid.T) {
 	copy(value[at:], part)
 	m.locked(key, func(s *Stripe, h uint64) {
 		if n := s.WriteAt(h, key, at, part, meta); n != len(value) {
-			t.Fatalf("WriteAt %d of %q: %d bytes, want %d", at, key, n, len(value))
+			t.Fatalf("WriteAt(%q, %d) = %d, want %d", key, at, n, len(value))
 		}
 	})
 	m.want[string(key)] = modelEntry{string(value), meta}
@@ -139,7 +139,7 @@ func (m *tableModel) setMeta(t *rapid.T) {
 	e, had := m.want[string(key)]
 	m.locked(key, func(s *Stripe, h uint64) {
 		if ok := s.SetMeta(h, key, meta); ok != had {
-			t.Fatalf("SetMeta of %q: %v, was there: %v", key, ok, had)
+			t.Fatalf("SetMeta(%q) = %v, want %v", key, ok, had)
 		}
 	})
 	if had {
@@ -161,7 +161,7 @@ func (m *tableModel) delete(t *rapid.T) {
 		_, had := m.want[string(key)]
 		m.locked(key, func(s *Stripe, h uint64) {
 			if ok := s.Delete(h, key); ok != had {
-				t.Fatalf("Delete of %q: %v, was there: %v", key, ok, had)
+				t.Fatalf("Delete(%q) = %v, want %v", key, ok, had)
 			}
 		})
 		m.gone(string(key))
@@ -188,7 +188,7 @@ func (m *tableModel) clearDatabase(t *rapid.T) {
 			m.gone(key)
 			m.locked([]byte(key), func(s *Stripe, h uint64) {
 				if s.shard.blockOf(h, []byte(key)).p != nil {
-					t.Fatalf("found %q after the flush of its database", key)
+					t.Fatalf("key %q still exists after its database was flushed", key)
 				}
 			})
 		}
@@ -213,7 +213,7 @@ func (m *tableModel) sample(t *rapid.T) {
 	seen := 0
 	m.t.Sample(Window{}.Next(1), false, func(c *Candidate) {
 		if _, ok := m.want[string(c.Key)]; !ok {
-			t.Fatalf("Sample offered %q, which is absent", c.Key)
+			t.Fatalf("Sample offered %q, which is not in the model", c.Key)
 		}
 		seen++
 	})
@@ -284,7 +284,7 @@ func (m *tableModel) sweep(t *rapid.T) {
 		}
 	}
 	if removed != 0 || due != wantDue {
-		t.Fatalf("Sweep removed %d more than had expired; due %v, want %v", removed, due, wantDue)
+		t.Fatalf("Sweep removed %d more entries than had expired, want 0; Due = %v, want %v", removed, due, wantDue)
 	}
 }
 
@@ -299,16 +299,16 @@ func (m *tableModel) scanOn(t *rapid.T) {
 	c.cursor = m.t.Scan(c.cursor, rapid.IntRange(1, 60).Draw(t, "n"), func(e *Entry) {
 		m.same(t, e, m.want)
 		if c.seen[string(e.Key)]++; c.seen[string(e.Key)] > 1 {
-			t.Fatalf("Scan saw %q twice", e.Key)
+			t.Fatalf("Scan visited %q twice", e.Key)
 		}
 	})
 	if c.cursor >= 1<<48 {
-		t.Fatalf("cursor %#x", c.cursor)
+		t.Fatalf("Scan returned cursor %#x, want less than 2^48", c.cursor)
 	}
 	if c.cursor == 0 {
 		for key, stayed := range c.stayed {
 			if stayed && c.seen[key] == 0 && !m.absent(m.want[key].Meta) {
-				t.Fatalf("Scan missed %q", key)
+				t.Fatalf("Scan missed %q, which existed throughout the scan", key)
 			}
 		}
 		m.scan = nil
@@ -324,7 +324,7 @@ func (m *tableModel) view(t *rapid.T) {
 		i.want[key] = e
 	}
 	if i.img.Len() != len(i.want) {
-		t.Fatalf("view of %d entries, want %d", i.img.Len(), len(i.want))
+		t.Fatalf("view Len() = %d, want %d", i.img.Len(), len(i.want))
 	}
 	m.views = append(m.views, i)
 }
@@ -345,7 +345,8 @@ func (m *tableModel) viewNext(t *rapid.T) {
 		if len(buf) == 0 {
 			if len(i.want) != 0 {
 				for k, e := range i.want {
-					t.Fatalf("view ended without %q (%d bytes), %d missing", k, len(e.value), len(i.want))
+					t.Fatalf("view ended without returning %q (%d bytes); %d entries are missing",
+						k, len(e.value), len(i.want))
 				}
 			}
 			i.img.Close()
@@ -367,7 +368,8 @@ func (m *tableModel) same(t *rapid.T, e *Entry, in map[string]modelEntry) {
 	e.Load()
 	got := modelEntry{string(e.Value), Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}}
 	if !ok || got != want {
-		t.Fatalf("key %q: value of %d bytes, %+v; want (%v) %d bytes, %+v", e.Key, len(got.value), got.Meta, ok, len(want.value), want.Meta)
+		t.Fatalf("key %q (in model: %v): got %d bytes with %+v, want %d bytes with %+v",
+			e.Key, ok, len(got.value), got.Meta, len(want.value), want.Meta)
 	}
 }
 
@@ -380,7 +382,8 @@ func (m *tableModel) checkAll(t *rapid.T) {
 	for key, want := range m.want {
 		m.locked([]byte(key), func(s *Stripe, h uint64) {
 			if s.Find(h, []byte(key), &e) == m.absent(want.Meta) {
-				t.Fatalf("%q, which expires at %d, is there at %d: %v", key, want.ExpireAt, m.time, m.absent(want.Meta))
+				t.Fatalf("Find(%q) = %v at time %d, want the opposite for a key with expiry time %d",
+					key, m.absent(want.Meta), m.time, want.ExpireAt)
 			}
 			m.same(t, &e, m.want)
 		})
@@ -390,11 +393,11 @@ func (m *tableModel) checkAll(t *rapid.T) {
 	}
 	m.locked([]byte("absent"), func(s *Stripe, h uint64) {
 		if s.Find(h, []byte("absent"), &e) {
-			t.Fatal("found a key that was never put")
+			t.Fatal("Find found a key that was never stored")
 		}
 	})
 	if got := m.t.Databases(); got != count || m.t.Len() != len(m.want) {
-		t.Fatalf("databases %v with %d entries; want %v, %d", got, m.t.Len(), count, len(m.want))
+		t.Fatalf("Databases() = %v and Len() = %d, want %v and %d", got, m.t.Len(), count, len(m.want))
 	}
 }
 
@@ -421,7 +424,8 @@ func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 		}
 		m.t.Close()
 		if used := m.mem.Used(); used != 0 || m.mem.Data() != 0 || m.mem.AwaitsPurge() {
-			t.Fatalf("%d bytes booked after Close, %d of data; a purge is pending: %t", used, m.mem.Data(), m.mem.AwaitsPurge())
+			t.Fatalf("after Close: Used() = %d, Data() = %d, AwaitsPurge() = %t; want 0, 0, false",
+				used, m.mem.Data(), m.mem.AwaitsPurge())
 		}
 	})
 }

@@ -43,14 +43,15 @@ func TestSparseNodes_AreGivenBack(t *testing.T) {
 	left := tab.Stats()
 	const lastSpans = 512 << 10 // allows for one partly empty span per class
 	if left.Held > left.Bytes+left.Bytes/8+lastSpans {
-		t.Errorf("%d of %d KiB held, %d in use", left.Held>>10, full.Held>>10, left.Bytes>>10)
+		t.Errorf("Held = %d KiB (was %d KiB) with %d KiB in use, want it to be close to the amount in use",
+			left.Held>>10, full.Held>>10, left.Bytes>>10)
 	}
 	for _, name := range names {
 		openLocked(tab, name, func(c *Collection) {
 			checkTree(t, &c.main)
 			for i := range n {
 				if _, ok := c.Get(key(i)); ok != (i*7919%n < n/10) {
-					t.Fatalf("%s: Get(%s) found an element: %v, want %v", name, key(i), ok, !ok)
+					t.Fatalf("%s: Get(%s) found = %v, want %v", name, key(i), ok, !ok)
 				}
 			}
 		})

@@ -81,7 +81,7 @@ const basesSize = maxChunks * unsafe.Sizeof(unsafe.Pointer(nil))
 func (h *nodeHeap) free(ref uint32) {
 	if invariants.Enabled {
 		n := atomic.LoadUint32(h.node(ref).refs())
-		invariants.Check(n <= 1, "node %#x is freed and has %d references", ref, n)
+		invariants.Check(n <= 1, "freeing node %#x, which has %d references", ref, n)
 		h.node(ref).poison()
 	}
 	h.mu.Lock()
@@ -113,7 +113,7 @@ func (h *nodeHeap) drop(ref uint32) {
 	n := h.node(ref)
 	left := atomic.AddUint32(n.refs(), ^uint32(0))
 	if invariants.Enabled {
-		invariants.Check(left != math.MaxUint32, "a reference to node %#x is dropped twice", ref)
+		invariants.Check(left != math.MaxUint32, "reference to node %#x dropped twice", ref)
 	}
 	if left != 0 {
 		return

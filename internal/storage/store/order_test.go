@@ -22,7 +22,7 @@ func TestElementHash_IsPartOfTheFormat(t *testing.T) {
 		strings.Repeat("0123456789", 10): 0xf7b77e975b9cb7cb,
 	} {
 		if got := elementHash([]byte(in)); got != want {
-			t.Errorf("%q: %#x, want %#x", in, got, want)
+			t.Errorf("elementHash(%q) = %#x, want %#x", in, got, want)
 		}
 	}
 }
@@ -33,13 +33,13 @@ func TestScoreBits_HaveTheOrderOfScores(t *testing.T) {
 	for _, f := range scores {
 		order = append(order, scoreBits(f))
 		if got := scoreOf(scoreBits(f)); got != f {
-			t.Errorf("%v comes back as %v", f, got)
+			t.Errorf("scoreOf(scoreBits(%v)) = %v, want %v", f, got, f)
 		}
 	}
 	if !slices.IsSorted(order) {
-		t.Errorf("the numbers %x are not in ascending order", order)
+		t.Errorf("scoreBits of ascending scores = %x, want ascending order", order)
 	}
 	if zero := math.Copysign(0, -1); scoreBits(zero) != scoreBits(0) {
-		t.Error("-0 and 0 differ")
+		t.Errorf("scoreBits(-0) = %#x, want %#x, the same as for 0", scoreBits(zero), scoreBits(0))
 	}
 }

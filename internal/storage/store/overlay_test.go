@@ -72,7 +72,8 @@ func compareOverlays(t *testing.T, mem *Memory) {
 		}
 		got, want := find(c.shared), find(c.whole)
 		if got.Version != want.Version || got.ExpireAt != want.ExpireAt || !bytes.Equal(valueOf(rng, got), want.plain()) {
-			t.Fatalf("round %d: the copy has %d bytes and differs from its model with %d", round, got.Bytes(), want.Bytes())
+			t.Fatalf("round %d: the overlay (%d bytes) differs from the full copy (%d bytes)",
+				round, got.Bytes(), want.Bytes())
 		}
 	}
 	original.Close()
@@ -81,7 +82,7 @@ func compareOverlays(t *testing.T, mem *Memory) {
 		c.whole.Close()
 	}
 	if mem.Used() != 0 || mem.Data() != 0 {
-		t.Errorf("%d bytes stay used, and %d count as data", mem.Used(), mem.Data())
+		t.Errorf("after Close: Used() = %d, Data() = %d, want 0 and 0", mem.Used(), mem.Data())
 	}
 }
 
@@ -111,13 +112,14 @@ func TestOverlay_ShowsOneMomentWhileTheOriginalIsWrittenInPlace(t *testing.T) {
 	for range 20 {
 		for at, part := range pinned.Blob().Parts(0, length) {
 			if bytes.IndexByte(part, 1) >= 0 {
-				t.Errorf("the part at %d shows a later write", at)
+				t.Errorf("the pinned part at offset %d contains a write that happened after Pin", at)
 			}
 		}
 	}
 	writer.Wait()
 	if &before.Value[0] != &after.Value[0] {
-		t.Error("a write, a wider version or an expiry has moved the bytes")
+		t.Error("the value moved after writes that changed its bytes, version and expiry time, want it " +
+			"to stay in place")
 	}
 }
 
@@ -136,7 +138,8 @@ func TestOverlay_NeedsPermissionToCopyALongPart(t *testing.T) {
 		s.WriteAt(h, key, 0, []byte{1}, Meta{})
 		s.Find(h, key, &e)
 		if e.Blob().Byte(0) != 1 || e.Blob().Read(0, longBlob+1) != nil || e.Load() {
-			t.Error("a short part was refused, or a long one was not")
+			t.Error("with an Admit function that rejects everything, want a short read to succeed, and a " +
+				"long Read and Load to fail")
 		}
 	})
 }
@@ -161,11 +164,12 @@ func TestOverlay_ManyReadersNeedAboutOneCopyOfWhatAWriterChanges(t *testing.T) {
 			}
 		})
 		if mem.Used() > 4*length {
-			t.Errorf("writes of %d bytes: %d bytes are used for a value of %d", partBytes, mem.Used(), length)
+			t.Errorf("with %d-byte writes: Used() = %d, want at most 4 times the value size %d",
+				partBytes, mem.Used(), length)
 		}
 		for _, reader := range readers {
 			if !bytes.Equal(reader.Blob().Read(0, length), make([]byte, length)) {
-				t.Errorf("a reader sees a later write of %d bytes", partBytes)
+				t.Errorf("a pinned reader observed a later %d-byte write", partBytes)
 			}
 			reader.Release()
 		}

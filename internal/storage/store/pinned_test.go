@@ -27,11 +27,12 @@ func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
 		table.Close()
 		got := pinned.Blob().Read(0, size)
 		if !bytes.Equal(got, value) || pinned.Copied > longBlob+len(key) {
-			t.Errorf("%d bytes: the value begins with %.5q, and %d were copied", size, got, pinned.Copied)
+			t.Errorf("size %d: pinned value starts with %.5q and Copied = %d, want the original value and "+
+				"no copy of a long blob", size, got, pinned.Copied)
 		}
 		pinned.Release()
 		if mem.Used() != 0 {
-			t.Errorf("%d bytes: %d remain in use", size, mem.Used())
+			t.Errorf("size %d: Used() = %d after Release, want 0", size, mem.Used())
 		}
 	}
 }

@@ -10,7 +10,7 @@ func TestHighestRemoved_CoversEveryKeyThatHasExisted(t *testing.T) {
 	expect := func(after string, want uint64, wantKnown bool) {
 		t.Helper()
 		if got, known := s.HighestRemoved(); known != wantKnown || (known && got != want) {
-			t.Errorf("after %s: %d, %v", after, got, known)
+			t.Errorf("after %s: HighestRemoved() = %d, %v, want %d, %v", after, got, known, want, wantKnown)
 		}
 	}
 	expect("loading", 0, false)

@@ -19,7 +19,8 @@ func (mapSource) alloc(n uintptr) unsafe.Pointer {
 	p, err := unix.MmapPtr(-1, 0, nil, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		panic(fmt.Sprintf(
-			"store: out of memory: cannot map %d bytes: %v; set a memory limit below what the machine has", n, err))
+			"store: out of memory: cannot map %d bytes: %v; set a memory limit below the machine's "+
+				"available memory", n, err))
 	}
 	adviseSmallPages(p, n)
 	return p

@@ -264,7 +264,8 @@ func (h *heap) freeBlocks(r spanRef, marks *[maxBlocks / 64]uint64) (n int) {
 	for next := s.free; next != 0; n++ {
 		block := uint32(next - 1)
 		if invariants.Enabled {
-			invariants.Check(block < uint32(s.fresh) && n <= int(s.fresh), "span %#x: free list runs wild", uint32(r))
+			invariants.Check(block < uint32(s.fresh) && n <= int(s.fresh),
+				"span %#x: free list is corrupt", uint32(r))
 		}
 		marks[block>>6] |= 1 << (block & 63)
 		next = *h.freeLink(h.refOf(r, shape, block))

@@ -25,6 +25,6 @@ func TestStream_EntriesOfAStreamFillTheirLeaves(t *testing.T) {
 	}
 	each := float64(table.Stats().Bytes) / entries
 	if most := 1.1 * (valueLen + 1 + 17 + 2); each > most { // value, key length, key and start offset
-		t.Errorf("%.1f bytes for each entry, want at most %.1f", each, most)
+		t.Errorf("stream uses %.1f bytes per entry, want at most %.1f", each, most)
 	}
 }

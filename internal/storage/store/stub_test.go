@@ -53,7 +53,7 @@ func checkMembers(t testing.TB, c *Collection) {
 	}
 	for number, n := range uncounted {
 		if n != 0 {
-			t.Fatalf("the reference count of the shared prefix %#x is wrong by %d", number, n)
+			t.Fatalf("reference count of shared prefix %#x is off by %d", number, n)
 		}
 	}
 
@@ -67,7 +67,7 @@ func checkMembers(t testing.TB, c *Collection) {
 		var got []Element
 		for position, e := range c.ByHash(from) {
 			if position != elementHash(e.Key) {
-				t.Fatalf("ByHash returned %q at %#x, want it at its hash", e.Key, position)
+				t.Fatalf("ByHash returned %q at position %#x, want the position to be its hash", e.Key, position)
 			}
 			got = append(got, e)
 		}
@@ -106,7 +106,7 @@ func FuzzSortedSet(f *testing.F) {
 					want.delete(member)
 				}
 				if got := all(c); !equalElements(got, want.elements) {
-					t.Fatalf("the set has%s\nwant%s", describe(got), describe(want.elements))
+					t.Fatalf("set contains%s\nwant%s", describe(got), describe(want.elements))
 				}
 				if c.large && c.Len() > 0 {
 					checkMembers(t, c)
@@ -137,7 +137,7 @@ func TestSortedSet_StoresLongMembersOnce(t *testing.T) {
 				checkMembers(t, c)
 			})
 			if got := table.Stats().Data / count; got > 420 {
-				t.Errorf("%s, bulk %v: a member of about 304 bytes takes %d bytes, want at most 420", name, bulk, got)
+				t.Errorf("%s, bulk %v: a member of about 304 bytes uses %d bytes, want at most 420", name, bulk, got)
 			}
 			table.Close()
 		}
@@ -148,7 +148,7 @@ func TestSortedSet_SurvivesCollisionsOfAllKinds(t *testing.T) {
 	long := strings.Repeat("p", 64)
 	a, b := colliding(1)+long, colliding(2)+long
 	if elementHash([]byte(a)) != elementHash([]byte(b)) {
-		t.Fatal("the members of this test do not collide")
+		t.Fatal("test setup is broken: the two members have different hashes, want a collision")
 	}
 	table := New(Options{Stripes: 1})
 	defer table.Close()
@@ -159,13 +159,13 @@ func TestSortedSet_SurvivesCollisionsOfAllKinds(t *testing.T) {
 			checkMembers(t, c)
 		}
 		if _, ok := c.Get([]byte(colliding(3) + long)); ok {
-			t.Error("Get found an absent member by the stub of another one")
+			t.Error("Get found an absent member whose hash matches another member's stub")
 		}
 		// The empty member has the same key in the members tree as a stub, so its hash must stay
 		// reserved.
 		c.Delete(nil)
 		if c.addStub(elementHash(nil), nil, c.write([]byte(a), nil, 0)) || c.retainPrefix(elementHash(nil), nil) {
-			t.Error("a keyless element got the hash of the empty member")
+			t.Error("a keyless element was allowed to use the empty member's hash")
 		}
 	})
 }
@@ -185,7 +185,8 @@ func TestSortedSet_StaysPackedUpToItsLimit(t *testing.T) {
 		})
 		openLocked(table, "z", func(c *Collection) {
 			if c.large {
-				t.Errorf("with PackLargerSortedSets %v, %d members did not become packed again", larger, c.Len())
+				t.Errorf("with PackLargerSortedSets %v, a set of %d members is still a tree, want it to "+
+					"be packed again", larger, c.Len())
 			}
 		})
 		table.Close()

@@ -27,7 +27,7 @@ func TestTracker_NotesEveryChangeAndKeepsTheValuesOfTheCut(t *testing.T) {
 			pins := m.rng.IntN(4) > 0
 			for _, name := range Cut(pins, tracker) {
 				if name[0] != 'h' {
-					t.Fatalf("seed %d: %s was noted, but it is no hash", seed, name)
+					t.Fatalf("seed %d: Cut returned %s, want only hashes", seed, name)
 				}
 				delete(followed, name)
 				if p := m.want[name]; p != nil {
@@ -92,7 +92,7 @@ func (m *collectionModel) compareRead(tracker *Tracker, name string, want *plain
 	m.Helper()
 	pinned := tracker.Read([]byte(name))
 	if (pinned == nil) != (want == nil) {
-		m.Fatalf("%s exists at the cut: %t, want %t", name, pinned != nil, want != nil)
+		m.Fatalf("Read(%s) found = %t, want %t", name, pinned != nil, want != nil)
 	}
 	if pinned == nil {
 		return
@@ -101,7 +101,8 @@ func (m *collectionModel) compareRead(tracker *Tracker, name string, want *plain
 	var c Collection
 	c.View(&pinned.Entry)
 	if got := all(&c); !equalElements(sorted(want.kind, got), sorted(want.kind, want.elements)) {
-		m.Fatalf("%s has other elements than at the cut: %d, want %d", name, len(got), len(want.elements))
+		m.Fatalf("Read(%s) returned %d elements that differ from the %d elements at the cut",
+			name, len(got), len(want.elements))
 	}
 }
 
@@ -139,15 +140,15 @@ func TestTracker_NotesOnlyItsPrefixesAndItsKind(t *testing.T) {
 	}{
 		{"another prefix", func() { setField(table, "doc", "1", Meta{}) }, nil},
 		{"a string", func() { setString(table, []byte("doc:s")) }, nil},
-		{"a hash over a string", func() { setField(table, "doc:s", "1", Meta{}) }, []string{"doc:s"}},
-		{"a write in place", func() { setField(table, "doc:s", "2", Meta{}) }, []string{"doc:s"}},
-		{"a string over a hash", func() { setString(table, []byte("doc:s")) }, []string{"doc:s"}},
+		{"replacing a string with a hash", func() { setField(table, "doc:s", "1", Meta{}) }, []string{"doc:s"}},
+		{"an in-place write", func() { setField(table, "doc:s", "2", Meta{}) }, []string{"doc:s"}},
+		{"replacing a hash with a string", func() { setString(table, []byte("doc:s")) }, []string{"doc:s"}},
 		{"a long prefix", func() { setField(table, long, "1", Meta{ExpireAt: 5}) }, []string{long}},
 		{"expiry", func() { table.SetTime(10); table.Sweep(10, 1000) }, []string{long}},
 	} {
 		step.write()
 		if got := Cut(false, tracker); !slices.Equal(got, step.want) {
-			t.Errorf("%s: the noted keys are %q, want %q", step.name, got, step.want)
+			t.Errorf("%s: Cut = %q, want %q", step.name, got, step.want)
 		}
 	}
 }
@@ -174,22 +175,22 @@ func TestTracker_ChangesOnlyAFewNodesOfTheTrie(t *testing.T) {
 	}
 	large := table.Track(TrackOptions{Prefixes: prefixes, Kind: KindHash, Wanted: wantAll})
 	if added := root.size() - before; added < 1 || added > maxTrieNodes {
-		t.Errorf("Track has added %d nodes to the trie, want 1 to %d", added, maxTrieNodes)
+		t.Errorf("Track added %d nodes to the trie, want 1 to %d", added, maxTrieNodes)
 	}
 	setField(table, prefixes[7], "1", Meta{})
 	if got := Cut(false, large); !slices.Equal(got, prefixes[7:8]) {
-		t.Errorf("the noted keys are %q, want %q", got, prefixes[7:8])
+		t.Errorf("Cut = %q, want %q", got, prefixes[7:8])
 	}
 	large.Stop()
 	large.Stop()
 	setField(table, "1:a", "1", Meta{})
 	if root.size() != before || stays.Pending() != 1 {
-		t.Errorf("after Stop, the trie has %d nodes and the other tracker %d keys, want %d and 1",
+		t.Errorf("after Stop, the trie has %d nodes and the other tracker has %d pending keys, want %d and 1",
 			root.size(), stays.Pending(), before)
 	}
 	stays.Stop()
 	if table.stripes[0].trackers != nil {
-		t.Error("a table without trackers still has a trie")
+		t.Error("the trie is not nil after all trackers were stopped")
 	}
 }
 
@@ -206,12 +207,12 @@ func TestTracker_BreaksWhenItMissesChanges(t *testing.T) {
 		change func(*Table)
 		want   bool
 	}{
-		{"a flush of all", (*Table).Clear, true},
-		{"a flush of its database", locked(func(t *Table) { t.ClearDatabaseLocked(0) }), true},
-		{"a flush of another database", locked(func(t *Table) { t.ClearDatabaseLocked(1) }), false},
-		{"a swap of its database", locked(func(t *Table) { t.SwapLocked(1, 0, 9) }), true},
-		{"a swap of other databases", locked(func(t *Table) { t.SwapLocked(1, 2, 9) }), false},
-		{"too many keys", func(t *Table) {
+		{"flushing all databases", (*Table).Clear, true},
+		{"flushing its database", locked(func(t *Table) { t.ClearDatabaseLocked(0) }), true},
+		{"flushing another database", locked(func(t *Table) { t.ClearDatabaseLocked(1) }), false},
+		{"swapping its database", locked(func(t *Table) { t.SwapLocked(1, 0, 9) }), true},
+		{"swapping other databases", locked(func(t *Table) { t.SwapLocked(1, 2, 9) }), false},
+		{"changing too many keys", func(t *Table) {
 			for i := range 100 {
 				setField(t, fmt.Sprint(i), "1", Meta{})
 			}

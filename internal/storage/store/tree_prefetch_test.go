@@ -19,13 +19,13 @@ func TestPrefetch_FindsTheLeavesOfElementsAndAllocatesNothing(t *testing.T) {
 				d.down(tab.nodes)
 			}
 			if c.scoreOf(e); d.at != tab.nodes.node(c.q.leaf) {
-				t.Errorf("%q is in another leaf", e)
+				t.Errorf("prefetch descent for %q reached a different leaf than the real search", e)
 			}
 		}
 	})
 	for _, key := range [][]byte{[]byte("z"), []byte("absent")} {
 		if n := testing.AllocsPerRun(3, func() { tab.PrefetchElements(tab.Hash(key), key, elements) }); n > 0 {
-			t.Errorf("%s: %v allocations", key, n)
+			t.Errorf("PrefetchElements(%s): %v allocations per call, want 0", key, n)
 		}
 	}
 }

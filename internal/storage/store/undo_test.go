@@ -146,7 +146,7 @@ func undoStrings(t *testing.T, mem *Memory) {
 		u.Restore()
 		for i, want := range before {
 			if got := blobStateOf(s, table.Hash(keys[i]), keys[i]); got != want {
-				t.Fatalf("round %d: key %s is %.40v, want %.40v", round, keys[i], got, want)
+				t.Fatalf("round %d: key %s = %.40v after Restore, want %.40v", round, keys[i], got, want)
 			}
 		}
 		s.Unlock()
@@ -154,7 +154,7 @@ func undoStrings(t *testing.T, mem *Memory) {
 	}
 	table.Close()
 	if mem.Used() != 0 || mem.Data() != 0 {
-		t.Errorf("%d bytes stay used, and %d count as data", mem.Used(), mem.Data())
+		t.Errorf("after Close: Used() = %d, Data() = %d, want 0 and 0", mem.Used(), mem.Data())
 	}
 }
 
@@ -168,7 +168,8 @@ func TestUndo_KeepsOnlyTheOverwrittenPagesOfALongBlob(t *testing.T) {
 			saved := u.Save(s, h, key)
 			s.Edit(h, key, 0, PageBytes, m).Write(5000, []byte{1})
 			if !saved || u.Bytes() != len(key)+pageMemory {
-				t.Errorf("kind %d: saved is %v, and the log has %d bytes", m.Kind, saved, u.Bytes())
+				t.Errorf("kind %d: Save() = %v, Bytes() = %d, want true and %d (the key and one page)",
+					m.Kind, saved, u.Bytes(), len(key)+pageMemory)
 			}
 			u.Keep()
 		}

@@ -154,7 +154,8 @@ func (i *TableView) Next(dst []Entry) []Entry {
 		i.freeLastBuffer()
 		if len(i.ready) == 0 && !i.fetch() {
 			if invariants.Enabled && !i.Cancelled() {
-				invariants.Check(i.views == nil || i.given == i.len, "view of %d entries gave %d", i.len, i.given)
+				invariants.Check(i.views == nil || i.given == i.len, "view has %d entries, but Next returned %d",
+					i.len, i.given)
 			}
 			return dst
 		}

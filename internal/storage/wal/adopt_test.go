@@ -28,7 +28,7 @@ func TestSegment_WhoseDirectoryWasNotSyncedIsNotLostLater(t *testing.T) {
 		nothing := func(Record) error { return nil }
 		if l, err := Open(o, nothing); err == nil {
 			l.Close()
-			t.Fatal("the directory was not synced, and nobody minds")
+			t.Fatal("Open() succeeded although syncing the directory failed, want an error")
 		}
 		l, err := Open(o, nothing)
 		if err != nil {
@@ -48,7 +48,7 @@ func TestSegment_WhoseDirectoryWasNotSyncedIsNotLostLater(t *testing.T) {
 		}
 		l.Close()
 		if found != 1 {
-			t.Fatalf("seed %d: after the power cut %d records are there, 1 was durable", seed, found)
+			t.Fatalf("seed %d: replayed %d records after the power failure, want 1", seed, found)
 		}
 	}
 }

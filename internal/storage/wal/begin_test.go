@@ -15,17 +15,17 @@ func TestBegin_BegunLogTakesRecordsOfAnySize(t *testing.T) {
 		t.Fatal(err)
 	}
 	if there, err := Exists(fs, "log"); there || err != nil {
-		t.Errorf("before: there %v, %v", there, err)
+		t.Errorf("before Begin, Exists() = %v, %v, want false, nil", there, err)
 	}
 	if err := Begin(fs, "log", time.Unix(5, 0)); err != nil {
 		t.Fatal(err)
 	}
 	fs = fs.CrashClone(nil)
 	if there, err := Exists(fs, "log"); !there || err != nil {
-		t.Errorf("after: there %v, %v", there, err)
+		t.Errorf("after Begin and a crash, Exists() = %v, %v, want true, nil", there, err)
 	}
 	if err := Begin(fs, "log", time.Unix(6, 0)); err == nil {
-		t.Error("a log was begun over another one")
+		t.Error("Begin() succeeded in a directory that already contains a log, want an error")
 	}
 	o := Options{FS: fs, Dir: "log", SegmentBytes: 128 << 10, MaxRecordBytes: 32 << 10}
 	l, _ := mustOpen(t, o)
@@ -46,6 +46,6 @@ func TestBegin_BegunLogTakesRecordsOfAnySize(t *testing.T) {
 
 func TestBegin_MissingDirectoryHoldsNoLog(t *testing.T) {
 	if there, err := Exists(vfs.NewMem(), "nowhere"); there || err != nil {
-		t.Errorf("there %v, %v", there, err)
+		t.Errorf("Exists() = %v, %v, want false, nil", there, err)
 	}
 }

@@ -156,7 +156,7 @@ func BenchmarkReplay(b *testing.B) {
 		n := uint64(0)
 		l, err := Open(o, func(Record) error { n++; return nil })
 		if err != nil || n != r.Index {
-			b.Fatalf("Open() replayed %d records with the error %v, want %d", n, err, r.Index)
+			b.Fatalf("Open() replayed %d records with error %v, want %d records", n, err, r.Index)
 		}
 		l.Close()
 	}

@@ -145,7 +145,7 @@ func (r *repair) cutEnd(s *found) error {
 	}
 	r.rep.Actions = append(r.rep.Actions,
 		fmt.Sprintf("copy bytes %d to %d of %s to %s", from, to, s.name, filepath.Base(aside)),
-		fmt.Sprintf("overwrite them with zeros: the log then ends at offset %d", s.end))
+		fmt.Sprintf("overwrite them with zeros, so that the log ends at offset %d", s.end))
 	if r.dryRun {
 		return nil
 	}
@@ -211,10 +211,10 @@ func Exists(fs vfs.FS, dir string) (bool, error) {
 func Begin(fs vfs.FS, dir string, now time.Time) error {
 	there, err := Exists(fs, dir)
 	if err == nil && there {
-		err = errors.New("the directory already has a log")
+		err = errors.New("the directory already contains a log")
 	}
 	if err != nil {
-		return fmt.Errorf("begin a log in %s: %w", dir, err)
+		return fmt.Errorf("create log in %s: %w", dir, err)
 	}
 	s, err := createSegment(fs, dir, 1, 2*headerBytes, now)
 	if err != nil {

@@ -53,11 +53,11 @@ func (p promise) check(got []Record) (int, error) {
 	rest := got
 	for len(rest) > 0 {
 		if last == len(p.calls) {
-			return 0, fmt.Errorf("%d records more than were appended", len(rest))
+			return 0, fmt.Errorf("replayed %d more records than were appended", len(rest))
 		}
 		for _, r := range p.calls[last].recs {
 			if len(rest) == 0 || !sameRecord(rest[0], r) {
-				return 0, fmt.Errorf("call %d is not there as a whole: the log has half of it or something else", last)
+				return 0, fmt.Errorf("the records of call %d were replayed incompletely or incorrectly", last)
 			}
 			rest = rest[1:]
 		}
@@ -67,10 +67,10 @@ func (p promise) check(got []Record) (int, error) {
 		last = 0
 	}
 	if last < p.durable && p.needed(last, p.durable) {
-		return 0, fmt.Errorf("the log ends with call %d, but %d were durable", last, p.durable)
+		return 0, fmt.Errorf("the replay ends after %d calls, but %d were durable", last, p.durable)
 	}
 	if p.needed(0, min(first, p.durable)) {
-		return 0, fmt.Errorf("the log begins with call %d, and snapshots do not cover all before it", first)
+		return 0, fmt.Errorf("the replay begins with call %d, but snapshots do not cover all earlier calls", first)
 	}
 	return last, nil
 }
@@ -132,7 +132,7 @@ func (r *crashRun) boundary(op vfs.Op) error {
 // crashes again, and checks the second recovery too.
 func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
 	r.clones++
-	fail := func(err error) { r.t.Errorf("crash before %v of %s at %d: %v", op.Kind, op.Name, op.Off, err) }
+	fail := func(err error) { r.t.Errorf("crash before %v of %s at offset %d: %v", op.Kind, op.Name, op.Off, err) }
 	o := small(disk, r.policy)
 	var got []Record
 	l, err := Open(o, func(rec Record) error { got = append(got, copyOf(rec)); return nil })
@@ -172,7 +172,7 @@ func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
 
 func (r *crashRun) open() {
 	o := small(vfs.Inject(r.disk, r.boundary), r.policy)
-	o.OnFatal = func(err error) { r.t.Errorf("fatal: %v", err) }
+	o.OnFatal = func(err error) { r.t.Errorf("unexpected call to OnFatal: %v", err) }
 	o.OnDurable = func(pos uint64) {
 		// Everything that is reported as durable must already be on disk.
 		p := r.model.promise(pos)
@@ -299,12 +299,12 @@ func TestCrash_NothingPromisedIsLostInACrashAtAnyBoundary(t *testing.T) {
 				mustClose(t, r.log)
 				clones += r.clones
 				if t.Failed() {
-					t.Fatalf("seed %d", seed)
+					t.Fatalf("failed with seed %d", seed)
 				}
 			}
-			t.Logf("%d crashes", clones)
+			t.Logf("simulated %d crashes", clones)
 			if clones < 100 {
-				t.Errorf("only %d crashes: the boundaries are not reached", clones)
+				t.Errorf("simulated %d crashes, want at least 100", clones)
 			}
 		})
 	}

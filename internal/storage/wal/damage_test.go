@@ -44,7 +44,7 @@ func TestDamage_TornLastBatchIsCutAtEveryByte(t *testing.T) {
 			patch(t, c, last.file, last.start+int64(cut), tail)
 			got, err := openDamaged(t, c)
 			if err != nil {
-				t.Fatalf("torn at byte %d (garbage: %v): %v", cut, filled, err)
+				t.Fatalf("Open() with the last batch torn at byte %d (garbage: %v) failed: %v", cut, filled, err)
 			}
 			wantRecords(t, got, want)
 			// New records must follow the last intact batch, and the discarded batch must not
@@ -86,16 +86,17 @@ func TestDamage_FlippedBitMidLogIsRefusedAndNamedAtEveryPosition(t *testing.T) {
 			_, err := openDamaged(t, m)
 			var bad *CorruptError
 			if !errors.Is(err, ErrCorrupt) || !errors.As(err, &bad) {
-				t.Fatalf("bit %d of byte %d: %v, want ErrCorrupt", bit, off, err)
+				t.Fatalf("Open() with bit %d of byte %d flipped = %v, want ErrCorrupt", bit, off, err)
 			}
 			if bad.File != e.file || bad.Offset != e.start {
-				t.Fatalf("bit %d of byte %d: named %s offset %d, want %s offset %d", bit, off, bad.File, bad.Offset, e.file, e.start)
+				t.Fatalf("Open() with bit %d of byte %d flipped reported %s offset %d, want %s offset %d",
+					bit, off, bad.File, bad.Offset, e.file, e.start)
 			}
 			patch(t, m, e.file, off, old)
 		}
 	}
 	if tree(t, m) != before {
-		t.Fatal("a refused log was changed")
+		t.Fatal("Open() modified a corrupt log")
 	}
 }
 
@@ -103,7 +104,7 @@ func TestDamage_AcrossSegmentsIsNamedWhereItIs(t *testing.T) {
 	m := builtLog(t, simpleBatches(60, 900))
 	all := extents(t, m)
 	if all[0].file == all[len(all)-1].file {
-		t.Fatal("the log fits one segment")
+		t.Fatal("the log fits in one segment, but the test needs several")
 	}
 	rng := rand.New(rand.NewSource(2))
 	for i, e := range all[:len(all)-1] {
@@ -114,7 +115,8 @@ func TestDamage_AcrossSegmentsIsNamedWhereItIs(t *testing.T) {
 		_, err := openDamaged(t, c)
 		var bad *CorruptError
 		if !errors.As(err, &bad) || bad.File != e.file || bad.Offset != e.start {
-			t.Fatalf("batch %d: %v, want %s offset %d", i, err, e.file, e.start)
+			t.Fatalf("Open() with batch %d corrupted = %v, want corruption in %s at offset %d",
+				i, err, e.file, e.start)
 		}
 	}
 }
@@ -127,7 +129,7 @@ func TestDamage_ToTheLastBatchAfterARestartIsRefused(t *testing.T) {
 	mustClose(t, l)
 	patch(t, c, all[2].file, all[2].start+40, []byte("damage"))
 	if _, err := openDamaged(t, c); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("%v, want ErrCorrupt", err)
+		t.Fatalf("Open() = %v, want ErrCorrupt", err)
 	}
 }
 
@@ -140,7 +142,7 @@ func TestDamage_ToTheLastBatchAfterACleanCloseIsRefused(t *testing.T) {
 	e := extents(t, m)[0]
 	patch(t, m, e.file, e.start+40, []byte("damage"))
 	if _, err := openDamaged(t, m); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("%v, want ErrCorrupt: the close said that everything was durable", err)
+		t.Fatalf("Open() = %v, want ErrCorrupt because Close confirmed that the batch was durable", err)
 	}
 }
 
@@ -170,7 +172,8 @@ func TestDamage_MisplacedBlockIsNoticed(t *testing.T) {
 		patch(t, c, to, toOff, moved)
 		got, err := openDamaged(t, c)
 		if err == nil && (to != last.file || toOff+block <= last.start) {
-			t.Fatalf("block %d of %s in the place of block %d of %s went unnoticed", fromOff, from, toOff, to)
+			t.Fatalf("Open() succeeded with the block at offset %d of %s copied to offset %d of %s, "+
+				"want ErrCorrupt", fromOff, from, toOff, to)
 		}
 		if err == nil {
 			wantRecords(t, got, want[:len(got)]) // only the end of the log may be missing
@@ -202,7 +205,7 @@ func TestDamage_OldSegmentInTheWrongPlaceIsRefused(t *testing.T) {
 	_, err := openDamaged(t, m)
 	var bad *CorruptError
 	if !errors.As(err, &bad) || bad.File != two || bad.Offset != 0 {
-		t.Fatalf("%v, want damage in the header of %s", err, two)
+		t.Fatalf("Open() = %v, want corruption in the header of %s", err, two)
 	}
 }
 
@@ -215,7 +218,7 @@ func TestDamage_MissingSegmentIsRefused(t *testing.T) {
 	_, err := openDamaged(t, m)
 	var bad *CorruptError
 	if !errors.As(err, &bad) || bad.File != two {
-		t.Fatalf("%v, want damage that names %s", err, two)
+		t.Fatalf("Open() = %v, want a CorruptError for %s", err, two)
 	}
 }
 
@@ -233,7 +236,7 @@ func TestDamage_OldestSegmentWithoutItsFirstBatchIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := openDamaged(t, m); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("%v, want ErrCorrupt: truncation keeps a segment until the next one holds something durable", err)
+		t.Fatalf("Open() = %v, want ErrCorrupt because the first batch after a truncation must be durable", err)
 	}
 }
 
@@ -246,13 +249,13 @@ func TestDamage_UnknownFormatVersionIsSaidAsSuch(t *testing.T) {
 	patch(t, m, name, 0, h)
 	_, err := openDamaged(t, m)
 	if !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 7") {
-		t.Fatalf("%v, want ErrVersion naming version 7", err)
+		t.Fatalf("Open() = %v, want ErrVersion mentioning version 7", err)
 	}
 	if _, err := Check(m, testDir); !errors.Is(err, ErrVersion) {
-		t.Fatalf("check: %v, want ErrVersion", err)
+		t.Fatalf("Check() = %v, want ErrVersion", err)
 	}
 	if _, err := Repair(m, testDir, false); !errors.Is(err, ErrVersion) {
-		t.Fatalf("repair: %v, want ErrVersion: it must not cut what it does not understand", err)
+		t.Fatalf("Repair() = %v, want ErrVersion", err)
 	}
 }
 
@@ -273,7 +276,7 @@ func TestDamage_UnfinishedFilesAreRemovedAndForeignOnesLeftAlone(t *testing.T) {
 	wantRecords(t, got, flat(batches))
 	names, _ := m.List(testDir)
 	if s := strings.Join(names, " "); strings.Contains(s, ".tmp") || !strings.Contains(s, "notes.txt") || !strings.Contains(s, ".cut") {
-		t.Fatalf("left: %s", s)
+		t.Fatalf("files after Open: %s; want the .tmp file removed, and notes.txt and the .cut file kept", s)
 	}
 }
 
@@ -311,24 +314,26 @@ func TestRepair_CutsAtTheDamageAndSetsTheRestAside(t *testing.T) {
 		before := tree(t, c)
 		rep, err := Check(c, testDir)
 		if err != nil || rep.Damage == nil {
-			t.Fatalf("check: %v, damage %v", err, rep.Damage)
+			t.Fatalf("Check() returned error %v and corruption %v, want no error and a corruption", err, rep.Damage)
 		}
 		dry, err := Repair(c, testDir, true)
 		if err != nil || len(dry.Actions) == 0 || tree(t, c) != before {
-			t.Fatalf("dry run: %v, actions %v, changed: %v", err, dry.Actions, tree(t, c) != before)
+			t.Fatalf("dry run: error = %v, actions = %v, files changed = %v; want no error, some "+
+				"actions and no changes", err, dry.Actions, tree(t, c) != before)
 		}
 		done, err := Repair(c, testDir, false)
 		if err != nil || strings.Join(done.Actions, ";") != strings.Join(dry.Actions, ";") {
-			t.Fatalf("repair: %v, did %v, announced %v", err, done.Actions, dry.Actions)
+			t.Fatalf("Repair() returned error %v and actions %v, want the dry run's actions %v",
+				err, done.Actions, dry.Actions)
 		}
 		got, err := openDamaged(t, c.CrashClone(nil))
 		if err != nil {
-			t.Fatalf("after the repair of %v: %v", rep.Damage, err)
+			t.Fatalf("Open() after repairing %v failed: %v", rep.Damage, err)
 		}
 		wantRecords(t, got, flat(batches[:wantFirst]))
 		names, _ := c.List(testDir)
 		if !strings.Contains(strings.Join(names, " "), cutSuffix) {
-			t.Fatalf("nothing was set aside: %v", names)
+			t.Fatalf("files after Repair = %v, want at least one .cut file", names)
 		}
 	}
 }
@@ -343,7 +348,7 @@ func TestCheck_FindsNoDamageInAnIntactLogAndRepairLeavesItAlone(t *testing.T) {
 	}
 	rep, err = Repair(m, testDir, false)
 	if err != nil || len(rep.Actions) != 0 || tree(t, m) != before {
-		t.Fatalf("repair of a sound log: %v, %v", rep.Actions, err)
+		t.Fatalf("Repair() of an intact log = %v, %v, want no actions, no error and no changes", rep.Actions, err)
 	}
 }
 
@@ -372,11 +377,11 @@ func TestRepair_SurvivesACrashAtEveryStep(t *testing.T) {
 	}
 	for i, c := range at {
 		if _, err := Repair(c, testDir, false); err != nil {
-			t.Fatalf("clone %d: %v", i, err)
+			t.Fatalf("Repair() after crash %d failed: %v", i, err)
 		}
 		got, err := openDamaged(t, c)
 		if err != nil {
-			t.Fatalf("clone %d: %v", i, err)
+			t.Fatalf("Open() after crash %d and a second Repair failed: %v", i, err)
 		}
 		wantRecords(t, got, flat(batches[:10]))
 	}

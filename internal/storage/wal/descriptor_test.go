@@ -91,15 +91,15 @@ func TestDescriptors_OnlyTheWriterReceivesTheErrorOfAFailedWrite(t *testing.T) {
 	select {
 	case err := <-fatal:
 		if !errors.Is(err, syscall.EIO) {
-			t.Errorf("OnFatal was told %v", err)
+			t.Errorf("OnFatal received %v, want EIO", err)
 		}
 	case <-time.After(time.Minute):
-		t.Error("nobody was told")
+		t.Error("OnFatal was not called within a minute")
 	}
 	if err := l.Close(); !errors.Is(err, syscall.EIO) {
-		t.Errorf("close: %v", err)
+		t.Errorf("Close() = %v, want EIO", err)
 	}
 	if acknowledged.Load() {
-		t.Error("a write was acknowledged after the disk had failed to keep it")
+		t.Error("a record was acknowledged after a failed write-back")
 	}
 }

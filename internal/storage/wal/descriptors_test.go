@@ -24,7 +24,7 @@ func TestDescriptors_TooManyOpenFilesNeverEndTheLog(t *testing.T) {
 				return nil
 			})
 			o := small(fs, p)
-			o.OnFatal = func(err error) { t.Errorf("fatal: %v", err) }
+			o.OnFatal = func(err error) { t.Errorf("unexpected call to OnFatal: %v", err) }
 			l, err := Open(o, func(Record) error { return nil })
 			if err != nil {
 				t.Fatal(err)

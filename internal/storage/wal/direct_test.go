@@ -52,7 +52,8 @@ func TestDirectIO_OnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 			mustClose(t, l)
 		}
 		if cached, direct := fs.cached.Load(), fs.direct.Load(); (cached == 0) != (policy == Always) || (direct == 0) == (policy == Always) {
-			t.Errorf("%v: %d writes to the page cache, %d direct ones", policy, cached, direct)
+			t.Errorf("policy %v: %d cached and %d direct writes, want only direct writes under Always and "+
+				"only cached writes otherwise", policy, cached, direct)
 		}
 	}
 }
@@ -73,7 +74,7 @@ func TestDirectIO_TimeOfASyncIncludesItsWrite(t *testing.T) {
 		retry(t, func() error { _, err := l.Append(rec(1, 1, 10)); return err })
 		mustSync(t, l)
 		if took := l.SyncTime(); took != slow {
-			t.Errorf("a sync took %v, its write %v", took, slow)
+			t.Errorf("SyncTime() = %v, want %v", took, slow)
 		}
 		mustClose(t, l)
 	})

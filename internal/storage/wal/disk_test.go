@@ -62,25 +62,25 @@ func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
 	l.Kick()
 	<-failed
 	if err := l.Sync(t.Context()); !errors.Is(err, syscall.EIO) {
-		t.Errorf("sync: %v, want EIO", err)
+		t.Errorf("Sync() = %v, want EIO", err)
 	}
 	if err := l.Flush(pos); !errors.Is(err, syscall.EIO) && (kind == vfs.OpWrite || p == Always) {
-		t.Errorf("flush: %v, want EIO", err)
+		t.Errorf("Flush() = %v, want EIO", err)
 	}
 	if _, err := l.Append(rec(1, 3, 10)); !errors.Is(err, syscall.EIO) {
-		t.Errorf("append: %v, want EIO", err)
+		t.Errorf("Append() = %v, want EIO", err)
 	}
 	if err := l.Close(); !errors.Is(err, syscall.EIO) {
-		t.Errorf("close: %v, want EIO", err)
+		t.Errorf("Close() = %v, want EIO", err)
 	}
 	if len(fatal) != 1 || !errors.Is(fatal[0], syscall.EIO) {
-		t.Errorf("OnFatal was told %v, want EIO once", fatal)
+		t.Errorf("OnFatal received %v, want a single EIO", fatal)
 	}
 	if acknowledged.Load() || l.DurablePos() != pos-1 {
-		t.Errorf("acknowledged: %v, durable position %d, want %d", acknowledged.Load(), l.DurablePos(), pos-1)
+		t.Errorf("acknowledged = %v, DurablePos() = %d; want false, %d", acknowledged.Load(), l.DurablePos(), pos-1)
 	}
 	if n := after.Load(); n != 0 {
-		t.Errorf("%d further operations after the failure", n)
+		t.Errorf("the log performed %d more operations after the failure, want 0", n)
 	}
 }
 
@@ -122,7 +122,8 @@ func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *
 			}
 			mustSync(t, l) // all accepted records must fit
 			if s := l.Stats(); !s.NoSpace || s.RefusedNoSpace == 0 || l.durable.Load() != l.AppendedPos() {
-				t.Errorf("stats on a full disk: %+v", s)
+				t.Errorf("Stats() on a full disk = %+v, want NoSpace, some rejected appends, and all "+
+					"accepted records durable", s)
 			}
 
 			m.SetLimit(m.Used() + 1<<20)
@@ -131,7 +132,7 @@ func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *
 			want = append(want, *r)
 			mustSync(t, l)
 			if l.Stats().NoSpace {
-				t.Error("still says that there is no space")
+				t.Error("Stats().NoSpace = true after space was freed, want false")
 			}
 			mustClose(t, l)
 			l, got := mustOpen(t, small(m, p))
@@ -166,11 +167,11 @@ func TestDisk_TruncationGivesAFullDiskItsSpaceBack(t *testing.T) {
 	first := index
 	l.SetLowWatermark(1, index)
 	if n, err := l.Truncate(); n == 0 || err != nil {
-		t.Fatalf("truncated %d segments, %v", n, err)
+		t.Fatalf("Truncate() = %d, %v, want at least one segment removed", n, err)
 	}
 	retry(t, func() error { _, err := l.Append(rec(1, index+1, 1000)); return err })
 	if index++; index <= first {
-		t.Fatal("nothing fits")
+		t.Fatal("no record was appended after truncation")
 	}
 	mustClose(t, l)
 }
@@ -202,7 +203,7 @@ func TestDisk_NewLogOnAFullDiskFailsWithErrNoSpace(t *testing.T) {
 	m := vfs.NewMem()
 	m.SetLimit(4096)
 	if _, err := Open(small(m, Always), func(Record) error { return nil }); !errors.Is(err, ErrNoSpace) {
-		t.Fatalf("%v, want ErrNoSpace", err)
+		t.Fatalf("Open() = %v, want ErrNoSpace", err)
 	}
 	m.SetLimit(1 << 20)
 	l, _ := mustOpen(t, small(m, Always))
@@ -221,7 +222,7 @@ func TestDisk_WithoutAllocationZerosReserveTheSpace(t *testing.T) {
 	mustAppend(t, l, rec(1, 1, 100))
 	mustClose(t, l)
 	if info, err := m.Stat(segmentName(testDir, 1)); err != nil || info.Size != 16<<10 {
-		t.Fatalf("the segment has %d bytes, %v", info.Size, err)
+		t.Fatalf("Stat() returned size %d and error %v, want a 16 KiB segment", info.Size, err)
 	}
 	l, got := mustOpen(t, small(fs, Always))
 	wantRecords(t, got, []Record{*rec(1, 1, 100)})
@@ -246,23 +247,23 @@ func TestDisk_StalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *test
 		<-time.After(syncInterval + stallLimit - 100*time.Millisecond)
 		later, err := l.Append(rec(1, 2, 10))
 		if err != nil {
-			t.Fatalf("append while the sync is only a little late: %v", err)
+			t.Fatalf("Append() just before stallLimit failed: %v", err)
 		}
 		if err := l.Flush(later); err != nil {
 			t.Fatal(err) // writes must still succeed while the sync hangs
 		}
 		<-time.After(10 * time.Second)
 		if _, err := l.Append(rec(1, 3, 10)); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), "fsync") {
-			t.Fatalf("append after ten seconds without a sync: %v, want ErrBusy with that cause", err)
+			t.Fatalf("Append() during a 10s stall = %v, want ErrBusy mentioning fsync", err)
 		}
 		if l.DurablePos() >= pos {
-			t.Fatal("acknowledged on a disk that has not synced")
+			t.Fatal("a record was reported as durable while its fsync was still blocked")
 		}
 		stalling.Store(false)
 		close(release)
 		mustSync(t, l)
 		if _, err := l.Append(rec(1, 3, 10)); err != nil {
-			t.Fatalf("append after the stall: %v", err)
+			t.Fatalf("Append() after the stall failed: %v", err)
 		}
 		mustClose(t, l)
 	})
@@ -320,7 +321,7 @@ func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
 		}
 	}
 	if extents(t, m)[39].file == segmentName(testDir, 1) {
-		t.Fatal("no segment is full")
+		t.Fatal("all records fit in the first segment, but the test needs a full segment")
 	}
 	// Stop the first log's goroutines, so that they cannot touch the directory during the restart.
 	// Their blocked syncs fail.
@@ -362,7 +363,7 @@ func TestDisk_WhatWasCutDoesNotComeBackLater(t *testing.T) {
 
 	rep, err := Check(m, testDir)
 	if err != nil || rep.Damage != nil || rep.UnsyncedBatches != 2 {
-		t.Fatalf("Check() = %+v, %v, want no damage and 2 unsynced batches", rep, err)
+		t.Fatalf("Check() = %+v, %v, want no corruption and 2 unsynced batches", rep, err)
 	}
 	// Open writes a sync mark as batch 2, so the new record goes into batch 3. Size the record so
 	// that batch 3 ends exactly where the old batch 4 began.

@@ -9,11 +9,12 @@ import (
 var (
 	// ErrBusy signals backpressure. Nothing was appended, and the caller may retry shortly. The
 	// returned error is a [BusyError] that describes the cause.
-	ErrBusy = errors.New("the write has to wait; try again in a moment")
+	ErrBusy = errors.New("the log is busy; try again in a moment")
 	// ErrNoSpace means that there is not enough disk space for another segment. Nothing was
 	// appended. The log keeps trying to create the segment and accepts appends again once it
 	// succeeds.
-	ErrNoSpace = errors.New("no space left for the log: free disk space or let a snapshot truncate it")
+	ErrNoSpace = errors.New("no space left for the log: free some disk space or take a snapshot so that " +
+		"the log can be truncated")
 	// ErrTooLarge means that a record, or the records of one Append together, exceed the log's limits.
 	ErrTooLarge = errors.New("record too large for the log")
 	// ErrClosed means that the log has been closed.
@@ -41,8 +42,9 @@ type CorruptError struct {
 }
 
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("%s: damage at offset %d: %s. What was acknowledged is missing there; do not delete anything: "+
-		"restore the file, or run `vega-server check` and then `vega-server repair` to set the damaged part aside",
+	return fmt.Sprintf("%s: corruption at offset %d: %s. Acknowledged writes are missing; do not delete "+
+		"anything. Restore the file, or run `vega-server check` and then `vega-server repair` to move the "+
+		"corrupt part aside",
 		e.File, e.Offset, e.Reason)
 }
 

@@ -161,17 +161,17 @@ func decodeHeader(b []byte, file string, number uint64) (header, error) {
 		return header{}, &CorruptError{File: file, Reason: reason}
 	}
 	if len(b) < headerBytes {
-		return bad(fmt.Sprintf("the file ends after %d bytes, inside its header", len(b)))
+		return bad(fmt.Sprintf("the file is only %d bytes long, too short for a header", len(b)))
 	}
 	if string(b[:len(headerMagic)]) != headerMagic {
-		return bad("this is not a log segment, or its header is damaged")
+		return bad("the file is not a log segment, or its header is corrupt")
 	}
 	if le.Uint32(b[headerOffChecksum:]) != crc32.Checksum(b[:headerOffChecksum], castagnoli) {
 		return bad("the header's checksum does not match")
 	}
 	if v := le.Uint32(b[headerOffVersion:]); v != formatVersion {
 		return header{}, fmt.Errorf(
-			"%s: %w %d, this program knows version %d: use the program that wrote it or a newer one",
+			"%s: %w %d (this binary supports version %d): use the release that wrote the file, or a newer one",
 			file, ErrVersion, v, formatVersion)
 	}
 	h := header{
@@ -179,7 +179,8 @@ func decodeHeader(b []byte, file string, number uint64) (header, error) {
 		created:  int64(le.Uint64(b[headerOffCreated:])),
 	}
 	if h.number != number {
-		return bad(fmt.Sprintf("the header says segment %d: the file was renamed or copied over another", h.number))
+		return bad(fmt.Sprintf("the header belongs to segment %d: the file was renamed or overwritten with "+
+			"another segment", h.number))
 	}
 	return h, nil
 }

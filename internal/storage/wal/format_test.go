@@ -25,17 +25,17 @@ func TestFormat_RecordsReadBackAsWritten(t *testing.T) {
 			before := len(buf)
 			buf = appendRecord(buf, &r)
 			if got := int64(len(buf) - before); got != recordSize(len(r.Payload)) {
-				t.Fatalf("%d bytes, announced %d", got, recordSize(len(r.Payload)))
+				t.Fatalf("appendRecord() added %d bytes, but recordSize() = %d", got, recordSize(len(r.Payload)))
 			}
 			want = append(want, r)
 		}
 		for _, w := range want {
 			r, size := decodeRecord(buf)
 			if !sameRecord(r, w) {
-				t.Fatalf("read %+v, wrote %+v", r, w)
+				t.Fatalf("decodeRecord() = %+v, want %+v", r, w)
 			}
 			if cap(r.Payload) != len(r.Payload) {
-				t.Fatal("appending to a payload would overwrite the next record")
+				t.Fatal("the payload has spare capacity, so appending to it would overwrite the next record")
 			}
 			buf = buf[size:]
 		}
@@ -55,19 +55,19 @@ func TestFormat_BatchVerifiesInItsOwnPlaceOnly(t *testing.T) {
 		off int64
 		ok  bool
 	}{
-		"its own":         {id, off, true},
-		"another offset":  {id, off + recordAlign, false},
-		"far away":        {id, off + 1<<30, false},
-		"another segment": {newIdentity(4, 0xABCDEF), off, false},
-		"another life":    {newIdentity(3, 0xABCDEE), off, false},
+		"original location": {id, off, true},
+		"another offset":    {id, off + recordAlign, false},
+		"distant offset":    {id, off + 1<<30, false},
+		"another segment":   {newIdentity(4, 0xABCDEF), off, false},
+		"another salt":      {newIdentity(3, 0xABCDEE), off, false},
 	} {
 		c, head := decodeCommit(b[n:], place.id, place.off+n)
 		whole := verifyBatch(b, place.id, place.off)
 		if head != place.ok || whole != place.ok {
-			t.Errorf("%s: commit record %v, batch %v, want %v", name, head, whole, place.ok)
+			t.Errorf("%s: commit record valid = %v, batch valid = %v, want both %v", name, head, whole, place.ok)
 		}
 		if place.ok && (c != commit{bytes: uint32(n), seq: 9, synced: 8}) {
-			t.Errorf("read %+v", c)
+			t.Errorf("decodeCommit() = %+v, want bytes %d, seq 9 and synced 8", c, n)
 		}
 	}
 }
@@ -77,17 +77,17 @@ func TestFormat_HeadersReadBackAsWritten(t *testing.T) {
 	b := want.encode()
 	got, err := decodeHeader(b, "f", 42)
 	if err != nil || got != want {
-		t.Fatalf("%+v, %v, want %+v", got, err, want)
+		t.Fatalf("decodeHeader() = %+v, %v, want %+v", got, err, want)
 	}
 	for name, bad := range map[string][]byte{
 		"short": b[:headerBytes-1], "empty": nil, "zeros": make([]byte, headerBytes),
 	} {
 		if _, err := decodeHeader(bad, "f", 42); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s: %v, want ErrCorrupt", name, err)
+			t.Errorf("decodeHeader(%s) = %v, want ErrCorrupt", name, err)
 		}
 	}
 	if _, err := decodeHeader(b, "f", 43); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("a header under another name: %v, want ErrCorrupt", err)
+		t.Errorf("decodeHeader() with the wrong segment number = %v, want ErrCorrupt", err)
 	}
 }
 
@@ -108,6 +108,6 @@ func TestFormat_LayoutStaysTheSame(t *testing.T) {
 		t.Fatalf("the layout has changed:\n%x\nwant\n%x", b[:len(want)], want)
 	}
 	if got := le.Uint32(b[len(b)-4:]); got != 0xc2e99da1 {
-		t.Fatalf("the batch's checksum has changed: %#x", got)
+		t.Fatalf("batch checksum = %#x, want 0xc2e99da1", got)
 	}
 }

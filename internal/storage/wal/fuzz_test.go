@@ -47,16 +47,16 @@ func FuzzSegment(f *testing.F) {
 			t.Fatal(err)
 		}
 		if payload > len(body) {
-			t.Fatalf("%d bytes of payload from %d bytes", payload, len(body))
+			t.Fatalf("replayed %d payload bytes from a body of only %d bytes", payload, len(body))
 		}
 		if got, limit := allocated()-before, uint64(16*(headerBytes+len(body))+64<<10); got > limit {
-			t.Fatalf("%d bytes allocated for a segment of %d, ceiling %d", got, len(body), limit)
+			t.Fatalf("allocated %d bytes for a body of %d bytes, want at most %d", got, len(body), limit)
 		}
 		if _, err := Repair(m, testDir, false); err != nil {
 			t.Fatal(err)
 		}
 		if rep, err := Check(m, testDir); err != nil || rep.Damage != nil {
-			t.Fatalf("after repair: %v, %v", rep.Damage, err)
+			t.Fatalf("after Repair, Check() returned corruption %v and error %v, want neither", rep.Damage, err)
 		}
 	})
 }

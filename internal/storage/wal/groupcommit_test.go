@@ -9,7 +9,7 @@ func TestGroupCommit_SingleCallerNeverWaits(t *testing.T) {
 	var g groupCommit
 	for range 100 {
 		if g.more(1, 0, 0) {
-			t.Fatal("waits for somebody who does not exist")
+			t.Fatal("shouldWait() = true with a single caller, want false")
 		}
 		g.synced(1, 0, 100*time.Microsecond)
 	}
@@ -20,11 +20,11 @@ func TestGroupCommit_LockstepCallersAreWaitedForUpToHalf(t *testing.T) {
 	g.synced(50, 0, 200*time.Microsecond)
 	for pending := 1; pending < 25; pending++ {
 		if !g.more(pending, 10*time.Microsecond, 5*time.Microsecond) {
-			t.Fatalf("goes with %d of 50", pending)
+			t.Fatalf("shouldWait() = false with %d of 50 appends pending, want true", pending)
 		}
 	}
 	if g.more(25, 10*time.Microsecond, 5*time.Microsecond) {
-		t.Error("waits with half of the crowd there")
+		t.Error("shouldWait() = true with 25 of 50 appends pending, want false")
 	}
 }
 
@@ -32,14 +32,14 @@ func TestGroupCommit_WaitEndsWithoutNewAppendsOrAtItsTimeLimit(t *testing.T) {
 	var g groupCommit
 	g.synced(50, 0, 200*time.Microsecond)
 	if g.more(3, 60*time.Microsecond, groupCommitQuiet) {
-		t.Error("waits although nobody has come for a while")
+		t.Error("shouldWait() = true after groupCommitQuiet without an append, want false")
 	}
 	if g.more(3, 200*time.Microsecond, 0) {
-		t.Error("waits longer than a sync takes")
+		t.Error("shouldWait() = true after waiting as long as a sync takes, want false")
 	}
 	g.synced(50, 0, time.Hour)
 	if g.more(3, groupCommitLimit, 0) {
-		t.Error("waits beyond the limit on a slow disk")
+		t.Error("shouldWait() = true after groupCommitLimit on a slow disk, want false")
 	}
 }
 
@@ -51,11 +51,11 @@ func TestGroupCommit_CallersThatLeftAreForgottenSoon(t *testing.T) {
 		g.synced(1, 0, 100*time.Microsecond)
 	}
 	if rounds > 60 {
-		t.Errorf("a single caller waited %d times after a crowd of 1000 had left", rounds)
+		t.Errorf("a single caller waited for %d rounds after 1000 callers had left, want at most 60", rounds)
 	}
 	g.synced(10, 30, 100*time.Microsecond)
 	if g.expected != 40 {
-		t.Errorf("expects %d, want those released and those that arrived meanwhile", g.expected)
+		t.Errorf("expected = %d, want 40 (10 released plus 30 that arrived during the sync)", g.expected)
 	}
 }
 

@@ -47,7 +47,7 @@ func sameRecord(a, b Record) bool {
 func mustOpen(tb testing.TB, o Options) (*Log, []Record) {
 	tb.Helper()
 	if o.OnFatal == nil {
-		o.OnFatal = func(err error) { tb.Errorf("fatal: %v", err) }
+		o.OnFatal = func(err error) { tb.Errorf("unexpected call to OnFatal: %v", err) }
 	}
 	var got []Record
 	l, err := Open(o, func(r Record) error { got = append(got, copyOf(r)); return nil })
@@ -118,7 +118,7 @@ func extents(tb testing.TB, fs vfs.FS) []extent {
 		tb.Fatalf("walkLog() failed: %v", err)
 	}
 	if w.damage != nil {
-		tb.Fatalf("walkLog() found the damage %v, want none", w.damage)
+		tb.Fatalf("walkLog() found corruption: %v", w.damage)
 	}
 	for _, s := range w.kept {
 		f, err := fs.Open(s.name)
@@ -130,7 +130,7 @@ func extents(tb testing.TB, fs vfs.FS) []extent {
 		for off := int64(headerBytes); off < s.end; {
 			b, c, err := r.batchAt(s.identity, off)
 			if err != nil || b == nil {
-				tb.Fatal("no batch at ", off, err)
+				tb.Fatalf("batchAt(%d) found no valid batch (error: %v)", off, err)
 			}
 			e := extent{file: s.name, start: off, end: off + int64(len(b))}
 			for rest := b[:c.bytes]; len(rest) > 0; {

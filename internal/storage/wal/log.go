@@ -219,7 +219,7 @@ func (l *Log) fail(err error) {
 	}
 	l.mu.Unlock()
 	if first {
-		l.o.Logger.Error("the log has failed, the process must end", "error", err)
+		l.o.Logger.Error("the log has failed; the process must exit", "error", err)
 		l.o.OnFatal(err)
 	}
 }
@@ -238,7 +238,7 @@ func (l *Log) Close() error {
 	if first {
 		l.closeFiles()
 		invariants.Check(err != nil || l.durable.Load() == l.appended.Load(),
-			"closed at position %d with %d durable", l.appended.Load(), l.durable.Load())
+			"log closed at position %d, but is durable only up to %d", l.appended.Load(), l.durable.Load())
 	}
 	return err
 }

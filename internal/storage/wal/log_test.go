@@ -37,7 +37,7 @@ func TestLog_EverythingAppendedIsReplayedInOrderAfterClose(t *testing.T) {
 			l, got := mustOpen(t, small(m, p))
 			wantRecords(t, got, want)
 			if s := l.Stats(); s.Segments < 3 {
-				t.Errorf("%d segments: the test did not fill any", s.Segments)
+				t.Errorf("the log has %d segments, but the test needs at least 3", s.Segments)
 			}
 			mustClose(t, l)
 		})
@@ -96,11 +96,12 @@ func TestLog_DurablePositionsAscendAndReachTheEnd(t *testing.T) {
 			mustClose(t, l)
 			for i := 1; i < len(seen); i++ {
 				if seen[i] <= seen[i-1] {
-					t.Fatalf("position %d after %d", seen[i], seen[i-1])
+					t.Fatalf("OnDurable reported position %d after %d, want ascending positions", seen[i], seen[i-1])
 				}
 			}
 			if n := len(seen); n == 0 || seen[n-1] != 400 || l.DurablePos() != 400 {
-				t.Fatalf("positions reported end with %v, durable %d, want 400", seen[max(0, n-1):], l.DurablePos())
+				t.Fatalf("last reported position = %v, DurablePos() = %d, want both 400",
+					seen[max(0, n-1):], l.DurablePos())
 			}
 		})
 	}
@@ -138,7 +139,7 @@ func TestLog_FlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
 					t.Fatalf("walkLog() failed: %v", err)
 				}
 				if w.damage != nil {
-					t.Fatalf("walkLog() found the damage %v, want none", w.damage)
+					t.Fatalf("walkLog() found corruption: %v", w.damage)
 				}
 				if got := w.report().Records; got != uint64(len(want)) {
 					t.Fatalf("%d records on disk after the flush, want %d", got, len(want))
@@ -155,11 +156,11 @@ func TestEverySec_SyncsWithinASecondAndAHalf(t *testing.T) {
 		l, _ := mustOpen(t, small(m, EverySec))
 		pos := mustAppend(t, l, rec(1, 1, 10))
 		if l.DurablePos() == pos {
-			t.Fatal("durable at once: the policy does not show")
+			t.Fatal("the record was durable immediately, want it to wait for the periodic sync")
 		}
 		<-time.After(syncInterval + syncInterval/2)
 		if got := l.DurablePos(); got != pos {
-			t.Fatalf("durable position %d after a second and a half, want %d", got, pos)
+			t.Fatalf("DurablePos() = %d after 1.5s, want %d", got, pos)
 		}
 		mustClose(t, l)
 	})
@@ -174,7 +175,7 @@ func TestLog_NeverSyncsOnlyWhenAsked(t *testing.T) {
 		}
 		<-time.After(time.Hour)
 		if n := l.Stats().Fsyncs; n != 0 {
-			t.Fatalf("%d fsyncs in an hour that nobody asked for", n)
+			t.Fatalf("Stats().Fsyncs = %d after an hour without a call to Sync, want 0", n)
 		}
 		mustSync(t, l)
 		if l.DurablePos() != pos {
@@ -194,7 +195,8 @@ func TestNotifyDurable_CallsEachWaiterOnce(t *testing.T) {
 				wg.Add(1)
 				l.NotifyDurable(pos, func() {
 					if l.DurablePos() < pos {
-						t.Errorf("called for %d with %d durable", pos, l.DurablePos())
+						t.Errorf("the callback for position %d ran when DurablePos() was only %d",
+							pos, l.DurablePos())
 					}
 					wg.Done() // a second call would make this panic
 				})
@@ -203,7 +205,7 @@ func TestNotifyDurable_CallsEachWaiterOnce(t *testing.T) {
 			called := false
 			l.NotifyDurable(1, func() { called = true })
 			if !called {
-				t.Error("not called at once for a position that is durable")
+				t.Error("NotifyDurable() did not call fn immediately for a position that is already durable")
 			}
 			mustClose(t, l)
 		})
@@ -223,7 +225,7 @@ func TestSync_EndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := l.Sync(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("sync on a stalled disk: %v, want the context's error", err)
+		t.Errorf("Sync() on a stalled disk = %v, want context.Canceled", err)
 	}
 	close(release)
 	mustClose(t, l)
@@ -233,28 +235,28 @@ func TestAppend_RefusesWhatDoesNotFit(t *testing.T) {
 	o := small(vfs.NewMem(), Never)
 	l, _ := mustOpen(t, o)
 	if _, err := l.Append(rec(1, 1, int(o.MaxRecordBytes)+1)); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("a record over the limit: %v, want ErrTooLarge", err)
+		t.Errorf("Append() of a record larger than MaxRecordBytes = %v, want ErrTooLarge", err)
 	}
 	var many []*Record
 	for i := range 10 {
 		many = append(many, rec(1, uint64(i+1), int(o.MaxRecordBytes)))
 	}
 	if _, err := l.Append(many...); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("more than a segment in one call: %v, want ErrTooLarge", err)
+		t.Errorf("Append() of records that together exceed a segment = %v, want ErrTooLarge", err)
 	}
 	if _, err := l.Append(&Record{Group: 1}); err == nil {
-		t.Error("a record without a type was taken")
+		t.Error("Append() accepted a record with type 0, want an error")
 	}
 	if _, err := l.Append(&Record{Type: 1, Term: 1 << 56}); err == nil {
-		t.Error("a term over the limit was taken")
+		t.Error("Append() accepted a record with term 1<<56, want an error")
 	}
 	mustAppend(t, l, rec(1, 1, int(o.MaxRecordBytes)))
 	mustClose(t, l)
 	if _, err := l.Append(rec(1, 2, 1)); !errors.Is(err, ErrClosed) {
-		t.Errorf("append after close: %v, want ErrClosed", err)
+		t.Errorf("Append() after Close = %v, want ErrClosed", err)
 	}
 	if err := l.Close(); err != nil {
-		t.Errorf("second close: %v", err)
+		t.Errorf("second Close() = %v, want nil", err)
 	}
 }
 
@@ -301,10 +303,10 @@ func TestAppend_FullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
 		}
 	}
 	if got := fill(l.Append); got > o.QueueBytes {
-		t.Errorf("%d bytes queued, bound %d", got, o.QueueBytes)
+		t.Errorf("Append() queued %d bytes, want at most %d", got, o.QueueBytes)
 	}
 	if got, extra := fill(l.AppendReserved), extraRecords*o.MaxRecordBytes; got <= o.QueueBytes+extra-1000 || got > o.QueueBytes+extra {
-		t.Errorf("%d bytes queued, bound %d and %d", got, o.QueueBytes, extra)
+		t.Errorf("AppendReserved() queued %d bytes, want just under %d + %d", got, o.QueueBytes, extra)
 	}
 }
 
@@ -321,7 +323,7 @@ func TestAppend_FullQueueIsBusyAndNothingIsHalfAppended(t *testing.T) {
 		case err == nil:
 			want = append(want, *r)
 			if pos != uint64(len(want)) {
-				t.Fatalf("position %d for append %d", pos, len(want))
+				t.Fatalf("Append() returned position %d, want %d", pos, len(want))
 			}
 		case errors.Is(err, ErrBusy):
 			busy++
@@ -330,11 +332,11 @@ func TestAppend_FullQueueIsBusyAndNothingIsHalfAppended(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s := l.Stats(); s.QueueBytes > o.QueueBytes {
-			t.Fatalf("%d bytes queued, bound %d", s.QueueBytes, o.QueueBytes)
+			t.Fatalf("Stats().QueueBytes = %d, want at most %d", s.QueueBytes, o.QueueBytes)
 		}
 	}
 	if busy == 0 {
-		t.Error("the queue was never full")
+		t.Error("Append() never returned ErrBusy, so the test did not fill the queue")
 	}
 	mustClose(t, l)
 	l, got := mustOpen(t, o)
@@ -361,12 +363,12 @@ func TestAppend_AllocatesNothing(t *testing.T) {
 				mustSync(t, l)
 			}
 			if got := testing.AllocsPerRun(10, round); got != 0 {
-				t.Errorf("100 appends allocated %v times", got)
+				t.Errorf("100 appends allocated %v times, want 0", got)
 			}
 			if p != Always {
 				_ = l.Flush(pos)
 				if got := testing.AllocsPerRun(10, func() { round(); _ = l.Flush(pos) }); got != 0 {
-					t.Errorf("100 appends and a flush allocated %v times", got)
+					t.Errorf("100 appends and a flush allocated %v times, want 0", got)
 				}
 			}
 			mustClose(t, l)
@@ -383,7 +385,7 @@ func TestLog_ReplayErrorsStopOpen(t *testing.T) {
 		}
 		return nil
 	}); !errors.Is(err, stop) {
-		t.Fatalf("%v, want the callback's error", err)
+		t.Fatalf("Open() = %v, want the replay callback's error", err)
 	}
 }
 
@@ -413,7 +415,7 @@ func TestLog_OptionsThatCannotWorkAreRefused(t *testing.T) {
 		{FS: vfs.NewMem(), Dir: "/x", MaxRecordBytes: FormatRecordBytes + 1},
 	} {
 		if _, err := Open(o, func(Record) error { return nil }); err == nil {
-			t.Errorf("options %d were taken", i)
+			t.Errorf("case %d: Open() accepted invalid options, want an error", i)
 		}
 	}
 }
@@ -452,12 +454,12 @@ func TestLog_SurvivesConcurrentUseOfEverything(t *testing.T) {
 			next := map[uint32]uint64{}
 			for _, r := range got {
 				if n := next[r.Group]; n != 0 && r.Index != n {
-					t.Fatalf("group %d: index %d after %d", r.Group, r.Index, n-1)
+					t.Fatalf("group %d: replayed index %d after %d, want consecutive indexes", r.Group, r.Index, n-1)
 				}
 				next[r.Group] = r.Index + 1
 			}
 			if fmt.Sprint(next) != "map[0:301 1:301 2:301 3:301]" {
-				t.Fatalf("the groups end at %v", next)
+				t.Fatalf("next index by group = %v, want 301 for each of the 4 groups", next)
 			}
 			mustClose(t, l)
 		})

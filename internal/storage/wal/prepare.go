@@ -164,14 +164,14 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	l.mu.Unlock()
 	switch {
 	case changed && full:
-		l.o.Logger.Warn("no space for another log segment: unless a snapshot frees space, "+
-			"writes will be refused when the current one is full",
+		l.o.Logger.Warn("no space for another log segment: unless a snapshot frees space, writes will be "+
+			"rejected when the current segment is full",
 			"segmentBytes", size, "error", err)
 		if l.o.OnNoSpace != nil {
 			l.o.OnNoSpace()
 		}
 	case changed:
-		l.o.Logger.Info("there is space for the log again")
+		l.o.Logger.Info("disk space is available for the log again")
 	}
 	return !full, nil
 }
@@ -205,7 +205,7 @@ func (l *Log) spare(size int64) error {
 		// fit.
 		return nil
 	}
-	return fmt.Errorf("%d bytes are free, %d of which are kept for snapshots: %w", free, spare, syscall.ENOSPC)
+	return fmt.Errorf("%d bytes are free, but %d are reserved for snapshots: %w", free, spare, syscall.ENOSPC)
 }
 
 func isNoSpace(err error) bool {

@@ -15,7 +15,7 @@ import (
 func (l *Log) load(replay func(Record) error) error {
 	o := &l.o
 	if err := vfs.MkdirAllSync(o.FS, o.Dir); err != nil {
-		return fmt.Errorf("make log directory: %w", err)
+		return fmt.Errorf("create log directory: %w", err)
 	}
 	w, err := walkLog(o.FS, o.Dir, o.ReserveMemory, replay)
 	if err != nil {
@@ -25,7 +25,7 @@ func (l *Log) load(replay func(Record) error) error {
 		return w.damage
 	}
 	if err := l.cut(w); err != nil {
-		return fmt.Errorf("cut the incomplete end of the log: %w", err)
+		return fmt.Errorf("discard the incomplete end of the log: %w", err)
 	}
 	if len(w.kept) == 0 {
 		return l.begin()
@@ -64,7 +64,8 @@ func (l *Log) cut(w *walk) error {
 	fs := l.o.FS
 	dir := l.o.Dir
 	if n := w.tornBytes(); n > 0 {
-		l.o.Logger.Warn("cutting the log after its last complete batch: what follows was never acknowledged as durable",
+		l.o.Logger.Warn("discarding the data after the log's last complete batch, which was never "+
+			"acknowledged as durable",
 			"segment", w.last().name, "offset", w.last().end, "bytes", n, "unsyncedBatches", w.unsyncedBatches())
 	}
 	for _, base := range w.leftover {

@@ -23,7 +23,7 @@ func TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 		l, _ := mustOpen(t, o)
 		synctest.Wait()
 		if _, _, limited := l.FreeBytes(); limited {
-			t.Fatal("limited on an empty disk")
+			t.Fatal("FreeBytes() reported limited on an empty disk")
 		}
 		disk.SetLimit(disk.Used())
 		size := int(recordSize(100) + commitBytes)
@@ -35,7 +35,8 @@ func TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 		}
 		free, left, limited := l.FreeBytes()
 		if !errors.Is(err, ErrNoSpace) || !limited || left != reserve || free > int64(size) {
-			t.Fatalf("%v, with %d bytes free beside a reserve of %d, limited: %v", err, free, left, limited)
+			t.Fatalf("Append() = %v and FreeBytes() = %d, %d, %v; want ErrNoSpace with only the reserve left",
+				err, free, left, limited)
 		}
 		n := 0
 		for ; ; n++ {
@@ -43,11 +44,12 @@ func TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 				break
 			}
 			if _, err := l.Append(rec(1, 2, 100)); !errors.Is(err, ErrNoSpace) {
-				t.Fatalf("an append of the ordinary kind into the reserve: %v", err)
+				t.Fatalf("Append() with only the reserve left = %v, want ErrNoSpace", err)
 			}
 		}
 		if _, left, _ := l.FreeBytes(); !errors.Is(err, ErrNoSpace) || n < reserve/size || left >= int64(size) {
-			t.Errorf("the reserve took %d records, then %v, with %d bytes left", n, err, left)
+			t.Errorf("AppendReserved() accepted %d records, then returned %v with %d bytes left; want "+
+				"ErrNoSpace once the reserve is used up", n, err, left)
 		}
 		disk.SetLimit(math.MaxInt64)
 		time.Sleep(2 * spaceRetry) // uses synctest's fake clock
@@ -76,7 +78,8 @@ func TestReserve_SegmentIsNotMadeOfWhatIsKeptForSnapshots(t *testing.T) {
 			synctest.Wait()
 		}
 		if free, _ := disk.Free(""); !errors.Is(err, ErrNoSpace) || free < uint64(spare.Load()) || told.Load() != 1 {
-			t.Fatalf("%v with %d bytes free, told %d times", err, free, told.Load())
+			t.Fatalf("Append() = %v with %d bytes free and %d calls to OnNoSpace; want ErrNoSpace, the "+
+				"spare bytes still free, and 1 call", err, free, told.Load())
 		}
 		spare.Add(-1)
 		time.Sleep(2 * spaceRetry) // uses synctest's fake clock
@@ -107,17 +110,17 @@ func TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 		}
 		disk.SetLimit(disk.Used())
 		if _, err := l.AppendReserved(rec(1, 1, int(largest)-recordHeaderBytes)); err != nil {
-			t.Errorf("there was space for it: %v", err)
+			t.Errorf("AppendReserved() after a successful Prepare failed: %v", err)
 		}
 		if err := prepared(6*o.SegmentBytes, 100); !errors.Is(err, ErrNoSpace) {
-			t.Errorf("the disk is full: %v", err)
+			t.Errorf("Prepare() for more space on a full disk = %v, want ErrNoSpace", err)
 		}
 		if err := prepared(o.SegmentBytes, 100); err != nil {
-			t.Errorf("there is space for this: %v", err)
+			t.Errorf("Prepare() for space that is already allocated = %v, want nil", err)
 		}
 		mustClose(t, l)
 		if err := l.Prepare(1, 1); !errors.Is(err, ErrClosed) {
-			t.Errorf("closed: %v", err)
+			t.Errorf("Prepare() after Close = %v, want ErrClosed", err)
 		}
 	})
 }

@@ -46,11 +46,12 @@ func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
 		}
 		for i := first; i <= count; i++ {
 			if got, passed, err := find(l, i); err != nil || passed > 70 || !sameRecord(got, *rec(1, i, 1000)) {
-				t.Fatalf("%s: the search for index %d found %d after %d records: %v", when, i, got.Index, passed, err)
+				t.Fatalf("%s: find(%d) returned index %d after %d records (error: %v), want the record "+
+					"after at most 70", when, i, got.Index, passed, err)
 			}
 		}
 		if _, ok := l.Locate(1, gone); ok {
-			t.Errorf("%s: index %d is still there", when, gone)
+			t.Errorf("%s: Locate() found index %d, want it truncated", when, gone)
 		}
 	}
 	at, _ := l.Locate(1, 300)

@@ -16,14 +16,15 @@ func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	got := h.read()
 	n := len(got.Counts)
 	if got.Counts[0] != 2 || got.Counts[1] != 1 || got.Counts[n-2] != 1 || got.Counts[n-1] != 1 || got.Count() != 5 {
-		t.Errorf("counts %v", got.Counts)
+		t.Errorf("Counts = %v, want 2 in the first bucket and 1 each in the second and the last two", got.Counts)
 	}
 	if math.Round(got.SumSeconds*1e6) != 20_000_102 || len(got.BoundsSeconds) != n-1 {
-		t.Errorf("sum %v, %v bounds for %v buckets", math.Round(got.SumSeconds*1e6), len(got.BoundsSeconds), n)
+		t.Errorf("got a sum of %v microseconds and %v bounds for %v buckets, want 20000102 and one bound "+
+			"fewer than buckets", math.Round(got.SumSeconds*1e6), len(got.BoundsSeconds), n)
 	}
 	for i := 1; i < len(got.BoundsSeconds); i++ {
 		if got.BoundsSeconds[i] <= got.BoundsSeconds[i-1] {
-			t.Errorf("bounds do not ascend: %v", got.BoundsSeconds)
+			t.Errorf("BoundsSeconds = %v, want ascending values", got.BoundsSeconds)
 		}
 	}
 }
@@ -33,13 +34,13 @@ func TestStats_CountWhatHappened(t *testing.T) {
 	mustAppend(t, l, rec(1, 1, 100), rec(1, 2, 4))
 	s := l.Stats()
 	if s.QueueBytes != recordSize(100)+recordSize(4) || s.Records != 2 || l.AppendedPos() != 1 || l.durable.Load() != 0 {
-		t.Errorf("before the sync: %+v", s)
+		t.Errorf("Stats() before the sync = %+v, want 2 queued records and nothing durable", s)
 	}
 	mustSync(t, l)
 	s = l.Stats()
 	if s.QueueBytes != 0 || l.durable.Load() != 1 || s.Fsyncs != 1 || s.Fsync.Count() != 1 || s.Commits != 1 ||
 		s.WrittenBytes != s.RecordBytes+commitBytes || s.DiskBytes < 16<<10 || s.LiveBytes != headerBytes+int64(s.WrittenBytes) {
-		t.Errorf("after the sync: %+v", s)
+		t.Errorf("Stats() after the sync = %+v, want an empty queue, 1 commit, 1 fsync and matching byte counts", s)
 	}
 	mustClose(t, l)
 }

@@ -70,7 +70,7 @@ func (l *Log) syncSegment(s *segment) error {
 		return nil // injected bug: report success without syncing
 	}
 	if err := f.Sync(); err != nil {
-		return fmt.Errorf("fsync log: %w: the content of the disk is now unknown", err)
+		return fmt.Errorf("fsync log: %w: the contents of the disk are now unknown", err)
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (l *Log) guardStall() (end func()) {
 		stalled := l.stalled
 		l.mu.Unlock()
 		if stalled {
-			l.o.Logger.Warn("the disk is slow to sync the log: writes are refused until the sync ends",
+			l.o.Logger.Warn("syncing the log is taking too long: writes are rejected until the sync completes",
 				"limit", stallLimit)
 		}
 	})
@@ -107,7 +107,8 @@ func (l *Log) guardStall() (end func()) {
 func (l *Log) publish(pos, seq uint64, took time.Duration) {
 	l.mu.Lock()
 	before := l.durable.Load()
-	invariants.Check(pos >= before && seq >= l.syncedSeq, "durable position went from %d to %d", before, pos)
+	invariants.Check(pos >= before && seq >= l.syncedSeq, "durable position or batch moved backward "+
+		"(position %d to %d)", before, pos)
 	l.syncedSeq = seq
 	l.durable.Store(pos)
 	arrived := l.pos - pos

@@ -32,17 +32,17 @@ func TestSyncHere_MakesDurableInTheCallersGoroutine(t *testing.T) {
 		// Retry, because SyncHere returns false whenever the log's own goroutine is syncing.
 		for l.DurablePos() < pos {
 			if l.SyncHere() && l.DurablePos() < pos {
-				t.Fatalf("position %d: durable up to %d after a sync", pos, l.DurablePos())
+				t.Fatalf("SyncHere() succeeded for position %d, but DurablePos() = %d", pos, l.DurablePos())
 			}
 		}
 	}
 	if l.SyncTime() <= 0 {
-		t.Error("a sync takes no time")
+		t.Error("SyncTime() is not positive after several syncs")
 	}
 	replayed := 0
 	after, err := Open(Options{FS: disk.CrashClone(nil), Dir: "log", SegmentBytes: 1 << 20}, func(Record) error { replayed++; return nil })
 	if err != nil || replayed != 10 {
-		t.Fatalf("after a power cut: %d records, %v", replayed, err)
+		t.Fatalf("after a power failure, Open() replayed %d records with error %v, want 10 records", replayed, err)
 	}
 	after.Close()
 
@@ -52,13 +52,13 @@ func TestSyncHere_MakesDurableInTheCallersGoroutine(t *testing.T) {
 		t.Fatal(err)
 	}
 	if l.SyncHere() || (err == nil && l.DurablePos() >= pos) {
-		t.Error("a failed sync makes a record durable")
+		t.Error("a record was reported as durable although its fsync failed")
 	}
 	fails.Store(false)
 	if l.SyncHere() || (err == nil && l.DurablePos() >= pos) {
-		t.Error("the log goes on after a failed sync")
+		t.Error("the log synced again after a failed fsync, want it to stay stopped")
 	}
 	if err := l.Close(); !errors.Is(err, syscall.EIO) || l.SyncHere() {
-		t.Errorf("close: %v", err)
+		t.Errorf("Close() = %v, want EIO and SyncHere to fail afterward", err)
 	}
 }

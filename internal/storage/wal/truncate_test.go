@@ -26,40 +26,41 @@ func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 	truncate := func(want int) {
 		t.Helper()
 		if n, err := l.Truncate(); n != want || err != nil {
-			t.Fatalf("truncated %d segments, %v, want %d", n, err, want)
+			t.Fatalf("Truncate() = %d, %v, want %d, nil", n, err, want)
 		}
 	}
 	before := l.Stats().LiveBytes
 	truncate(0)
 	if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1, 2, 1_000_000}) {
-		t.Fatalf("laggards %v", got)
+		t.Fatalf("GroupsBlockingTruncation() = %v, want [1 2 1000000]", got)
 	}
 	l.SetLowWatermark(1, 60)
 	truncate(0)
 	l.SetLowWatermark(2, 1)
 	if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1_000_000}) {
-		t.Fatalf("laggards %v, want the group that wrote little", got)
+		t.Fatalf("GroupsBlockingTruncation() = %v, want [1000000]", got)
 	}
 	l.SetLowWatermark(1_000_000, 5)
 	l.SetLowWatermark(1, 40) // ignored, because a low watermark never decreases
 	n, err := l.Truncate()
 	if n < 3 || err != nil {
-		t.Fatalf("truncated %d segments, %v, want all full ones", n, err)
+		t.Fatalf("Truncate() = %d, %v, want at least 3 segments removed", n, err)
 	}
 	if s := l.Stats(); s.TruncatedSegments != uint64(n) || s.LiveBytes >= before-int64(n)*(16<<10)+1 {
-		t.Fatalf("after truncating %d segments of %d bytes: %+v", n, before, s)
+		t.Fatalf("after removing %d segments from a log of %d bytes, Stats() = %+v, want TruncatedSegments "+
+			"and LiveBytes to reflect the removal", n, before, s)
 	}
 	if got := l.GroupsBlockingTruncation(); len(got) != 0 {
-		t.Fatalf("laggards %v of a log without full segments", got)
+		t.Fatalf("GroupsBlockingTruncation() = %v with no full segments, want none", got)
 	}
 	mustClose(t, l)
 	l, got := mustOpen(t, small(m, Always))
 	if len(got) == 0 || got[len(got)-1].Index != 60 {
-		t.Fatal("the newest records are gone")
+		t.Fatal("the replay after truncation does not end with index 60")
 	}
 	for i := 1; i < len(got); i++ {
 		if got[i].Index != got[i-1].Index+1 {
-			t.Fatalf("index %d after %d", got[i].Index, got[i-1].Index)
+			t.Fatalf("replayed index %d after %d, want consecutive indexes", got[i].Index, got[i-1].Index)
 		}
 	}
 	mustClose(t, l)
@@ -80,14 +81,14 @@ func TestTruncate_KeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
 	}
 	l.SetLowWatermark(1, index)
 	if n, err := l.Truncate(); n != 0 || err != nil {
-		t.Fatalf("truncated %d segments, %v, before anything after them was durable", n, err)
+		t.Fatalf("Truncate() = %d, %v before the second segment was durable, want 0, nil", n, err)
 	}
 	if _, err := openDamaged(t, m.CrashClone(nil)); err != nil {
 		t.Fatal(err)
 	}
 	mustSync(t, l)
 	if n, err := l.Truncate(); n != 1 || err != nil {
-		t.Fatalf("truncated %d segments, %v, want the first", n, err)
+		t.Fatalf("Truncate() = %d, %v after Sync, want 1, nil", n, err)
 	}
 	if _, err := openDamaged(t, m.CrashClone(nil)); err != nil {
 		t.Fatal(err)
@@ -114,17 +115,17 @@ func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
 	}
 	l.SetLowWatermark(1, index)
 	if n, err := l.TruncateBefore(pos); n != 2 || err != nil {
-		t.Errorf("truncated %d segments, %v, want those before the record", n, err)
+		t.Errorf("TruncateBefore() = %d, %v, want 2, nil", n, err)
 	}
 	mustClose(t, l)
 	l, got := mustOpen(t, small(m, Always))
 	if !slices.ContainsFunc(got, func(r Record) bool { return r.Group == 1 && r.Index == 0 }) {
-		t.Error("the record is gone")
+		t.Error("the record with index 0 was truncated, want it kept")
 	}
 	// Positions restart when the log is opened, so all replayed records count as preceding position 0.
 	l.SetLowWatermark(1, index)
 	if n, err := l.TruncateBefore(0); n != 1 || err != nil {
-		t.Errorf("after a start: truncated %d segments, %v, want the full one", n, err)
+		t.Errorf("after a restart, TruncateBefore(0) = %d, %v, want 1, nil", n, err)
 	}
 	mustClose(t, l)
 }
@@ -148,7 +149,7 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1}) {
-			t.Fatalf("laggards %v before the replacement is durable", got)
+			t.Fatalf("GroupsBlockingTruncation() = %v before the replacement is durable, want [1]", got)
 		}
 		mustSync(t, l)
 		if restart {
@@ -156,12 +157,14 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 			l, _ = mustOpen(t, small(m, Never))
 			l.SetLowWatermark(1, 19)
 			if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1}) {
-				t.Fatalf("laggards %v with a floor below the replacement", got)
+				t.Fatalf("GroupsBlockingTruncation() = %v with the low watermark below the "+
+					"replacement, want [1]", got)
 			}
 			l.SetLowWatermark(1, 21)
 		}
 		if n, err := l.Truncate(); n < 2 || err != nil || len(l.GroupsBlockingTruncation()) > 0 {
-			t.Errorf("restart %v: truncated %d segments, %v; laggards %v", restart, n, err, l.GroupsBlockingTruncation())
+			t.Errorf("restart=%v: Truncate() = %d, %v with blocking groups %v; want at least 2 segments "+
+				"removed and no blocking groups", restart, n, err, l.GroupsBlockingTruncation())
 		}
 		mustClose(t, l)
 	}
@@ -187,7 +190,7 @@ func TestGroupIndexes_AreAMap(t *testing.T) {
 		var want []uint32
 		for n, i := range model {
 			if g.get(n) != i {
-				t.Fatalf("group %d: %d, want %d", n, g.get(n), i)
+				t.Fatalf("get(%d) = %d, want %d", n, g.get(n), i)
 			}
 			if i > watermarkModel[n] {
 				want = append(want, n)
@@ -195,7 +198,7 @@ func TestGroupIndexes_AreAMap(t *testing.T) {
 		}
 		slices.Sort(want)
 		if got := g.above(&lowWatermarks); !slices.Equal(got, want) {
-			t.Fatalf("above the floors: %v, want %v", got, want)
+			t.Fatalf("above() = %v, want %v", got, want)
 		}
 	})
 }
@@ -212,7 +215,8 @@ func TestEndSegment_LetsTruncationRemoveEveryRecord(t *testing.T) {
 	mustSync(t, l)
 	l.SetLowWatermark(1, 1)
 	if _, err := l.Truncate(); err != nil || next != 2 || l.FirstSegment() != next {
-		t.Fatalf("the log begins with segment %d, want %d: %v", l.FirstSegment(), next, err)
+		t.Fatalf("FirstSegment() = %d, EndSegment() = %d, truncation error = %v; want 2, 2 and nil",
+			l.FirstSegment(), next, err)
 	}
 	mustClose(t, l)
 	l, left := mustOpen(t, small(m, Never))
@@ -228,6 +232,7 @@ func TestOptions_SmallDiskGetsSmallSegmentsAndTheSameLimits(t *testing.T) {
 	}
 	o, err := Options{FS: m, Dir: "log", SegmentBytes: 256 << 20}.withDefaults()
 	if err != nil || o.SegmentBytes > 32<<20 || o.appendBytes != 256<<20 {
-		t.Errorf("segments of %d bytes, and appends of %d: %v", o.SegmentBytes, o.appendBytes, err)
+		t.Errorf("SegmentBytes = %d, appendBytes = %d, error = %v; want at most 32 MiB, 256 MiB and nil",
+			o.SegmentBytes, o.appendBytes, err)
 	}
 }

@@ -119,7 +119,7 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 func (w *walk) missing(number uint64, after []uint64) {
 	w.damage = &CorruptError{
 		File:   segmentName(w.dir, number),
-		Reason: fmt.Sprintf("the segment is missing, though segment %d is there", after[0]),
+		Reason: fmt.Sprintf("the segment is missing, although segment %d exists", after[0]),
 	}
 	w.skip(after)
 }
@@ -190,7 +190,7 @@ func (s *found) add(records []byte, seq uint64, visit func(Record) error) error 
 	for len(records) > 0 {
 		r, size := decodeRecord(records)
 		if err := visit(r); err != nil {
-			return fmt.Errorf("replay of log segment %s, batch at offset %d, group %d, index %d: %w",
+			return fmt.Errorf("replay log segment %s, batch at offset %d, group %d, index %d: %w",
 				s.name, s.end, r.Group, r.Index, err)
 		}
 		s.indexes.add(r.Group, r.Index, seq)
@@ -244,7 +244,7 @@ func (w *walk) judge() {
 	switch {
 	case promised >= w.next:
 		at.Reason = fmt.Sprintf(
-			"batch %d does not verify, and later commit records say that everything up to batch %d was durable",
+			"batch %d is invalid, but later commit records show that everything up to batch %d was durable",
 			w.next, promised)
 		w.damage = at
 	case w.kept[0].batches == 0 && w.kept[0].number > 1:
@@ -252,8 +252,8 @@ func (w *walk) judge() {
 		// this cannot be a torn write.
 		at.File = w.kept[0].name
 		at.Offset = headerBytes
-		at.Reason = "the first batch of the oldest segment does not verify, " +
-			"though it was durable when the segment before was removed"
+		at.Reason = "the first batch of the oldest segment is invalid, but it was durable when the " +
+			"previous segment was removed"
 		w.damage = at
 	}
 }

@@ -16,7 +16,7 @@ import (
 func (n *Node) Ask(ctx context.Context, req wire.Request) (r wire.Response, err error) {
 	err = n.Flood(ctx, 1, func(int) wire.Request { return req }, func(_ int, reply wire.Response) { r = reply })
 	if err != nil {
-		return r, fmt.Errorf("%s, asked for %s: %w", n, req.Op.Name(), err)
+		return r, fmt.Errorf("%s: %s request: %w", n, req.Op.Name(), err)
 	}
 	return r, nil
 }
@@ -39,7 +39,7 @@ func (n *Node) Command(ctx context.Context, req wire.AdminRequest, reply any) er
 		return err
 	}
 	if r.Status != wire.OK {
-		return fmt.Errorf("%s, asked for %s: %s: %s", n, req.Op, r.Status, r.Body)
+		return fmt.Errorf("%s: %s request failed: %s: %s", n, req.Op, r.Status, r.Body)
 	}
 	if reply == nil {
 		return nil
@@ -69,4 +69,4 @@ func (n *Node) leads(ctx context.Context, partition int) bool {
 }
 
 // errNoLeader means that no node considers itself the leader.
-var errNoLeader = errors.New("no node says that it leads")
+var errNoLeader = errors.New("no node reports being the leader")

@@ -46,7 +46,7 @@ func NewCgroups(parent string, bytes int) (*Cgroups, error) {
 				`such as ARGS="-cgroup /sys/fs/cgroup"`, err)
 		}
 	default:
-		return nil, errors.New("this machine has no cgroups for memory")
+		return nil, errors.New("this machine has no memory cgroup controller")
 	}
 	g.path = fmt.Sprintf("%s/vegadb-%d-", parent, os.Getpid())
 	script := `mkdir -p "$0$$"; (cd "$0$$"; ` + limit + `; echo $$ >cgroup.procs); exec "$@"`

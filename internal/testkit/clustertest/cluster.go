@@ -159,7 +159,7 @@ func (c *Cluster) Add(ctx context.Context) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Event("%s starts", n)
+	c.Event("starting %s", n)
 	return n, n.Start(ctx)
 }
 
@@ -290,9 +290,9 @@ func (c *Cluster) Close() (err error) {
 func (c *Cluster) Report() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	text := "what happened:\n" + strings.Join(c.events, "\n")
+	text := "timeline of events:\n" + strings.Join(c.events, "\n")
 	for _, n := range c.nodes {
-		text += fmt.Sprintf("\nthe end of what %s has printed:\n%s", n, n.Log(logLines))
+		text += fmt.Sprintf("\nlast lines of output from %s:\n%s", n, n.Log(logLines))
 	}
 	return text
 }

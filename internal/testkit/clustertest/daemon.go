@@ -67,7 +67,7 @@ func (d *Daemon) Await(ctx context.Context, ready func() error) error {
 	defer cancel()
 	return Poll(ctx, func() error {
 		if d.process.Ended() {
-			return Stop(fmt.Errorf("%v has ended:\n%s", d.Command, tailLog(d.Dir, logLines)))
+			return Stop(fmt.Errorf("%v has exited:\n%s", d.Command, tailLog(d.Dir, logLines)))
 		}
 		return ready()
 	})

@@ -49,7 +49,7 @@ func newDisk(under string, size int64) (*disk, error) {
 
 func canMount() error {
 	if os.Geteuid() != 0 {
-		return errors.New("not root")
+		return errors.New("not running as root")
 	}
 	for _, tool := range []string{"mkfs.ext4", "mount", "umount", "fsfreeze"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -100,7 +100,7 @@ func (d *disk) freeze(most time.Duration) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.thawer != nil {
-		return errors.New("the disk is frozen already")
+		return errors.New("the disk is already frozen")
 	}
 	// The helper process unfreezes the disk when it times out or reaches the end of its input. The
 	// input ends when this process closes the pipe or dies.

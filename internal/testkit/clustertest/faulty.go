@@ -28,7 +28,7 @@ func (c *Cluster) command(n *Node) error {
 }
 
 // errNotFaulty is returned for a node that was built without package faultfs.
-var errNotFaulty = errors.New("its disk and its clock cannot fail: set Options.Faulty")
+var errNotFaulty = errors.New("cannot inject disk or clock faults: set Options.Faulty")
 
 // Order sets the faults to inject into the node's disk and clock, replacing all earlier orders. If
 // the node is not running, the orders take effect as soon as its next process starts.
@@ -64,7 +64,7 @@ func (n *Node) CutPower(rng *rand.Rand) error {
 
 // PowerCut returns a fault that simulates a power failure on one node.
 func PowerCut(pick Pick, down time.Duration) Fault {
-	return picked("power cut", pick, down, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
+	return picked("power failure", pick, down, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
 		return n.cluster.cutPower(rng, n)
 	})
 }
@@ -72,7 +72,7 @@ func PowerCut(pick Pick, down time.Duration) Fault {
 // PowerCutOfAll returns a fault that simulates a simultaneous power failure on all nodes.
 func PowerCutOfAll(down time.Duration) Fault {
 	return Fault{
-		Name: "power cut of all",
+		Name: "power failure on all nodes",
 		For:  down,
 		Inject: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			return c.cutPower(rng, c.running()...)
@@ -83,7 +83,7 @@ func PowerCutOfAll(down time.Duration) Fault {
 // cutPower simulates a simultaneous power failure on the given nodes. The returned function
 // restarts them.
 func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error) {
-	c.Event("power cut: %v", nodes)
+	c.Event("power failure: %v", nodes)
 	for _, n := range nodes {
 		n.current(true).Signal(syscall.SIGKILL)
 	}

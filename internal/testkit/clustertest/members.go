@@ -22,7 +22,7 @@ func (c *Cluster) Drain(ctx context.Context, n *Node) error {
 	return c.awaitStatus(ctx, func(s *wire.ClusterStatus) error {
 		for _, p := range s.Partitions {
 			if status.HasReplica(&p, id) {
-				return fmt.Errorf("drain %s: partition %d is still on it", n, p.Number)
+				return fmt.Errorf("drain %s: it still has a replica of partition %d", n, p.Number)
 			}
 		}
 		return nil
@@ -72,7 +72,7 @@ func (n *Node) replace(ctx context.Context) error {
 // Transfer returns a fault that transfers the leadership of a random partition to a random replica.
 func Transfer() Fault {
 	return Fault{
-		Name: "transfer of leadership",
+		Name: "leadership transfer",
 		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			s, err := c.Status(ctx)
 			if err != nil {
@@ -80,7 +80,7 @@ func Transfer() Fault {
 			}
 			p := s.Partitions[rng.IntN(len(s.Partitions))]
 			to := p.Replicas[rng.IntN(len(p.Replicas))]
-			c.Event("transfer of partition %d from %s to %s", p.Number, p.Leader, to.Node)
+			c.Event("transferring partition %d from %s to %s", p.Number, p.Leader, to.Node)
 			err = c.Command(ctx, wire.AdminRequest{Op: wire.AdminTransfer, Partition: &p.Number, Node: to.Node}, nil)
 			if err != nil {
 				c.Event("transfer: %v", err) // the cluster may legitimately reject the request
@@ -94,7 +94,7 @@ func Transfer() Fault {
 // in progress during later faults.
 func PartitionSplit() Fault {
 	return Fault{
-		Name: "split of a partition",
+		Name: "partition split",
 		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			s, err := c.Status(ctx)
 			if err == nil {
@@ -117,7 +117,7 @@ func Snapshots() Fault {
 		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			if n, err := AnyNode(ctx, c, rng); err == nil {
 				_, err = n.Ask(ctx, wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait})
-				c.Event("snapshots of %s: %v", n, err) // another nemesis may have killed the node
+				c.Event("snapshots on %s: %v", n, err) // another nemesis may have killed the node
 			}
 			return nil, nil
 		},

@@ -100,20 +100,20 @@ func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	there := call(t, 1, two)
 	back := call(t, 2, one)
 	if !hears(there, "the rest", long) || !hears(back, "the rest", long) {
-		t.Fatal("the hello did not come back through a mesh without faults")
+		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
 	m.Block(1, 2)
 	say(t, there, "held")
 	say(t, back, "passes")
 	if !hears(back, "passes", long) {
-		t.Error("the other direction is held too")
+		t.Error("Block(1, 2) also blocked traffic from node 2 to node 1")
 	}
 	if hears(there, "held", short) {
-		t.Error("data passed a blocked link")
+		t.Error("data was delivered over a blocked link")
 	}
 	late := call(t, 1, two)
 	if hears(late, "the rest", short) {
-		t.Error("a new connection passed a blocked link")
+		t.Error("data on a new connection was delivered over a blocked link")
 	}
 	m.Unblock(1, 2)
 	if !hears(there, "held", long) || !hears(late, "the rest", long) {
@@ -130,7 +130,7 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	there := call(t, 1, two)
 	back := call(t, 2, one)
 	if !hears(there, "the rest", long) || !hears(back, "the rest", long) {
-		t.Fatal("the hello did not come back through a mesh without faults")
+		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
 	m.link(1, 2).Reset()
 	there.SetReadDeadline(time.Now().Add(long))
@@ -150,7 +150,7 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 	peer(t, m, 1)
 	conn := call(t, 1, peer(t, m, 2))
 	if !hears(conn, "the rest", long) {
-		t.Fatal("the hello did not come back through a mesh without faults")
+		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
 	timed := func(text string) time.Duration {
 		began := time.Now()
@@ -162,11 +162,11 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 	}
 	m.link(1, 2).Slow(60*time.Millisecond, 0)
 	if took := timed("delayed, there and back"); took < 120*time.Millisecond {
-		t.Errorf("the round trip took only %s, want the link to slow it down", took)
+		t.Errorf("the round trip with a 60ms delay took %s, want at least 120ms", took)
 	}
 	m.link(1, 2).Slow(0, 100_000)
 	if took := timed(strings.Repeat("x", 10_000) + "slow end"); took < 200*time.Millisecond {
-		t.Errorf("the round trip took only %s, want the link to slow it down", took)
+		t.Errorf("echoing 10 kB at 100 kB/s took %s, want at least 200ms", took)
 	}
 }
 
@@ -204,6 +204,6 @@ func TestMesh_CloseEndsAllGoroutines(t *testing.T) {
 	select {
 	case <-closed:
 	case <-time.After(long):
-		t.Fatal("close did not return")
+		t.Fatalf("close() did not return within %v", long)
 	}
 }

@@ -53,7 +53,7 @@ func newNamespaces() (*namespaces, error) {
 // canUseNamespaces returns an error if this process cannot create network namespaces.
 func canUseNamespaces() error {
 	if os.Geteuid() != 0 {
-		return errors.New("not root")
+		return errors.New("not running as root")
 	}
 	_, err := exec.LookPath("ip")
 	return err

@@ -82,7 +82,7 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 	reaches := func(from, to int, want bool) {
 		t.Helper()
 		if got := in(from, sayEnv, addr(to)).Run() == nil; got != want {
-			t.Errorf("from %d to %d: %v, want %v", from, to, got, want)
+			t.Errorf("node %d can reach node %d = %v, want %v", from, to, got, want)
 		}
 	}
 	reaches(1, 2, true)
@@ -95,7 +95,7 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 	reaches(3, 2, true)
 	conn, err := net.DialTimeout("tcp", addr(1), time.Second)
 	if err != nil {
-		t.Errorf("the test does not reach a node: %v", err)
+		t.Errorf("dialing node 1 from the test's namespace failed: %v", err)
 	} else {
 		conn.Close()
 	}

@@ -18,7 +18,7 @@ func need(t testing.TB, what string, missing error) {
 		return
 	}
 	if os.Getenv(requireEnv) != "" {
-		t.Fatalf("%s: %v, and %s is set", what, missing, requireEnv)
+		t.Fatalf("%s: %v (failing instead of skipping because %s is set)", what, missing, requireEnv)
 	}
 	t.Skipf("%s: %v", what, missing)
 }

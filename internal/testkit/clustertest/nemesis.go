@@ -73,7 +73,7 @@ func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.
 		defer cancel()
 		err = errors.Join(err, heal(within))
 	}
-	c.Event("%s is over", f.Name)
+	c.Event("%s healed", f.Name)
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.Name, err)
 	}
@@ -93,7 +93,7 @@ type Pick func(ctx context.Context, c *Cluster, rng *rand.Rand) (*Node, error)
 func AnyNode(_ context.Context, c *Cluster, rng *rand.Rand) (*Node, error) {
 	running := slices.DeleteFunc(c.running(), func(n *Node) bool { return !n.served.Load() })
 	if len(running) == 0 {
-		return nil, errors.New("no node runs")
+		return nil, errors.New("no node is running")
 	}
 	return running[rng.IntN(len(running))], nil
 }

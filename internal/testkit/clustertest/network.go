@@ -33,7 +33,7 @@ type Network interface {
 }
 
 // errNoFaults is returned for an attempt to inject a fault into a Direct network.
-var errNoFaults = errors.New("this kind of network has no such fault")
+var errNoFaults = errors.New("a Direct network does not support faults")
 
 // newNetwork creates a network of the given kind. The cluster is responsible for closing it.
 func newNetwork(kind NetworkKind) (Network, error) {

@@ -65,7 +65,7 @@ func (n *Node) ID() (string, error) {
 			return id, nil
 		}
 	}
-	return "", fmt.Errorf("%s: no node id in %s", n, manifest)
+	return "", fmt.Errorf("%s: no node ID in %s", n, manifest)
 }
 
 // Launch starts the server without waiting for it to become ready.
@@ -73,7 +73,7 @@ func (n *Node) Launch() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process != nil && !n.process.Ended() {
-		return fmt.Errorf("%s runs already", n)
+		return fmt.Errorf("%s is already running", n)
 	}
 	command := slices.Concat(n.cluster.Network.enter(n), n.cluster.options.Prefix, []string{n.binary}, n.args)
 	var env []string
@@ -107,7 +107,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 			return nil
 		}
 		if !n.Running() {
-			return Stop(fmt.Errorf("%s has ended:\n%s", n, n.Log(20)))
+			return Stop(fmt.Errorf("%s has exited:\n%s", n, n.Log(20)))
 		}
 		ctx, cancel := context.WithTimeout(ctx, askWithin)
 		defer cancel()
@@ -212,7 +212,7 @@ func (n *Node) unexpectedExit() error {
 	if n.process == nil || n.asked || !n.process.Ended() {
 		return nil
 	}
-	return fmt.Errorf("%s has ended by itself: %s\n%s", n, n.process.cmd.ProcessState, n.Log(logLines))
+	return fmt.Errorf("%s exited unexpectedly: %s\n%s", n, n.process.cmd.ProcessState, n.Log(logLines))
 }
 
 // ExpectExit waits for the process to exit on its own, for example because its disk has failed, and
@@ -226,7 +226,7 @@ func (n *Node) ExpectExit(ctx context.Context) (code int, err error) {
 	case <-p.done:
 		return p.cmd.ProcessState.ExitCode(), nil
 	case <-ctx.Done():
-		return 0, fmt.Errorf("%s goes on: %w", n, context.Cause(ctx))
+		return 0, fmt.Errorf("%s is still running: %w", n, context.Cause(ctx))
 	}
 }
 
@@ -253,10 +253,10 @@ func (n *Node) ThawDisk() error { return n.onDisk((*disk).thaw) }
 
 func (n *Node) onDisk(do func(*disk) error) error {
 	if n.disk == nil {
-		return fmt.Errorf("%s has no disk of its own: set Options.DiskBytes", n)
+		return fmt.Errorf("%s does not have its own disk: set Options.DiskBytes", n)
 	}
 	if err := do(n.disk); err != nil {
-		return fmt.Errorf("%s: its disk: %w", n, err)
+		return fmt.Errorf("%s: disk: %w", n, err)
 	}
 	return nil
 }

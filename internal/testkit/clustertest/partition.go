@@ -59,10 +59,11 @@ func Mute(pick Pick, during time.Duration) Fault {
 // Triangle returns a fault that blocks traffic between a node and one random peer. Both can still
 // reach all other nodes.
 func Triangle(pick Pick, during time.Duration) Fault {
-	return picked("partial triangle", pick, during, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
-		others := n.cluster.except(n)
-		return n.cluster.cut([]*Node{n}, []*Node{others[rng.IntN(len(others))]}, true)
-	})
+	return picked("partial network partition",
+		pick, during, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
+			others := n.cluster.except(n)
+			return n.cluster.cut([]*Node{n}, []*Node{others[rng.IntN(len(others))]}, true)
+		})
 }
 
 // Split returns a fault that partitions the network into two random halves. If the number of nodes

@@ -20,11 +20,11 @@ const panicEnv = "VEGADB_TEST_PANIC"
 
 func TestHelper_Dies(t *testing.T) {
 	if os.Getenv(panicEnv) == "" {
-		t.Skip("for TestServer_DiesWithATestThatPanics only")
+		t.Skip("helper process for TestServer_DiesWithATestThatPanics")
 	}
 	c := Start(t, Options{})
 	fmt.Printf("\nserver %d\n", c.Node(1).process.cmd.Process.Pid)
-	go panic("the test panics, and nobody cleans up")
+	go panic("deliberate panic that skips the test's cleanup")
 	select {}
 }
 
@@ -49,11 +49,12 @@ func TestServer_DiesWithATestThatPanics(t *testing.T) {
 	}
 	rest, _ := io.ReadAll(out)
 	if err := cmd.Wait(); err == nil || pid == 0 {
-		t.Fatalf("it did not panic, or had no server: %v, %d\n%s", err, pid, rest)
+		t.Fatalf("the helper exited with error %v and server PID %d, want a panic after starting a server\n%s",
+			err, pid, rest)
 	}
 	if err := Poll(ctx, func() error {
 		if alive(pid) {
-			return fmt.Errorf("the server, process %d, has survived its test", pid)
+			return fmt.Errorf("server process %d outlived its test", pid)
 		}
 		return nil
 	}); err != nil {

@@ -34,7 +34,7 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	l.shuffling.Store(false)
 	out = append(out, s.frame(nil, append(make([]byte, 4), "end!"...))...)
 	if string(out[:helloBytes]) != string(hello) {
-		t.Fatal("the hello has changed")
+		t.Fatal("the shuffler modified the hello")
 	}
 	seen := map[string]int{}
 	doubled := 0
@@ -58,12 +58,12 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 		t.Errorf("%d frames were sent, but %d arrived", count, len(seen))
 	}
 	if doubled < count/20 || late < count/20 {
-		t.Errorf("%d frames were doubled and %d late", doubled, late)
+		t.Errorf("%d frames were duplicated and %d reordered, want at least %d of each", doubled, late, count/20)
 	}
 	if frames := int(l.frames.Load()); frames != doubled+late {
-		t.Errorf("%d frames are counted, %d were doubled and %d late", frames, doubled, late)
+		t.Errorf("the link counted %d frames, want %d duplicated + %d reordered", frames, doubled, late)
 	}
 	if newShuffler(l, append([]byte("VNODE\x01\x01\x02"), make([]byte, helloPeek-8)...)) != nil {
-		t.Error("a connection for snapshots has a shuffler, want none")
+		t.Error("newShuffler() returned a shuffler for a snapshot connection, want nil")
 	}
 }

@@ -77,7 +77,7 @@ func (c *Cluster) Status(ctx context.Context) (s wire.ClusterStatus, err error) 
 // Command sends an administrative request to each running node in turn until one of them executes
 // it.
 func (c *Cluster) Command(ctx context.Context, req wire.AdminRequest, reply any) error {
-	errs := errors.New("no node has carried it out")
+	errs := errors.New("no node executed the request")
 	for _, n := range c.running() {
 		asked, cancel := context.WithTimeout(ctx, 10*askWithin)
 		err := n.Command(asked, req, reply)

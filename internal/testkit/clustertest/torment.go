@@ -52,9 +52,9 @@ func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration
 		cancel()
 	}
 	work.Wait()
-	c.Event("the work is over")
+	c.Event("the workload has finished")
 	if n := succeeded(rec); n < enough {
-		t.Errorf("clustertest: only %d operations succeeded", n)
+		t.Errorf("clustertest: %d operations succeeded, want at least %d", n, enough)
 	}
 	c.ReadAll(t, rec)
 	r := c.Check(t, rec)
@@ -120,7 +120,7 @@ func (c *Cluster) Check(t testing.TB, rec *history.Recorder) history.Report {
 	h := rec.History()
 	r := history.Check(h, history.Options{Slack: 50 * time.Millisecond})
 	if r.Verdict != history.Legal {
-		t.Errorf("clustertest: the history is not legal but %s", r)
+		t.Errorf("clustertest: the history check did not pass: %s", r)
 		saveProblems(t, r)
 	}
 	return r
@@ -131,7 +131,7 @@ func (c *Cluster) Check(t testing.TB, rec *history.Recorder) history.Report {
 func saveProblems(t testing.TB, r history.Report) {
 	dir := os.Getenv(artifactsEnv)
 	if dir == "" {
-		t.Logf("set %s to a directory to get these histories as JSON and HTML", artifactsEnv)
+		t.Logf("set %s to a directory to save these histories as JSON and HTML", artifactsEnv)
 		return
 	}
 	base := filepath.Join(dir, fmt.Sprintf("%s-%d", filepath.Base(t.Name()), time.Now().Unix()))

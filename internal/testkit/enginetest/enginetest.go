@@ -66,7 +66,7 @@ func open(t testing.TB, peerAddr string) *dataset.Dataset {
 	})
 	t.Cleanup(data.Background.Wait)
 	for _, p := range data.Present() {
-		suite.Eventually(t, "the node leads", p.Leads)
+		suite.Eventually(t, "the node leads the partition", p.Leads)
 	}
 	return data
 }

@@ -38,13 +38,13 @@ func Connect(socket, root string) (World, error) {
 	}
 	conn, err := net.DialTimeout("unix", socket, askWithin)
 	if err != nil {
-		return World{}, fmt.Errorf("faultfs: %s names no test that listens: %w", Variable, err)
+		return World{}, fmt.Errorf("faultfs: no test is listening on the socket named by %s: %w", Variable, err)
 	}
 	r := newRules(root)
 	in := json.NewDecoder(conn)
 	out := json.NewEncoder(conn)
 	if err := obey(in, out, r); err != nil {
-		return World{}, fmt.Errorf("faultfs: no orders came from %s: %w", socket, err)
+		return World{}, fmt.Errorf("faultfs: receive orders from %s: %w", socket, err)
 	}
 	journaled, err := openJournal(root, r.after)
 	if err != nil {
@@ -134,7 +134,7 @@ func (c *Commander) drop() {
 }
 
 // errNoProcess is returned by Ops if no server process is connected.
-var errNoProcess = errors.New("faultfs: no process has asked for orders, or it has ended")
+var errNoProcess = errors.New("faultfs: no server process is connected")
 
 // exchange sends o to the current process and returns the operation count from its reply. If o is
 // nil, the process keeps its orders. The caller must hold mu.

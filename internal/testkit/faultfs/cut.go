@@ -23,7 +23,7 @@ func Cut(root string, rng *rand.Rand) error {
 		err = export(disk.CrashClone(rng), root)
 	}
 	if err != nil {
-		return fmt.Errorf("cut the power of %s: %w", root, err)
+		return fmt.Errorf("simulate a power failure in %s: %w", root, err)
 	}
 	return Forget(root)
 }

@@ -211,9 +211,10 @@ func TestCut_LeavesTheSameFilesAsTheModel(t *testing.T) {
 			}
 			got, want := contents(t, vfs.OS(), d.root, map[string]string{}), contents(t, d.model, d.root, map[string]string{})
 			if !maps.Equal(got, want) {
-				t.Fatalf("after\n%s\nthe directory has\n%s\nwant\n%s", strings.Join(steps, "\n"), show(got), show(want))
+				t.Fatalf("after these steps:\n%s\nthe directory contains:\n%s\nwant:\n%s",
+					strings.Join(steps, "\n"), show(got), show(want))
 			}
-			steps = append(steps, "power cut")
+			steps = append(steps, "power failure")
 			d.restart()
 		}
 	}
@@ -262,16 +263,16 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 		if text, ok := all[filepath.Join(root, "tmp")]; ok {
 			hasTmp = true
 			if text != "new" {
-				t.Fatalf("seed %d: the synced file has %q, want new", seed, text)
+				t.Fatalf(`seed %d: the synced file contains %q, want "new"`, seed, text)
 			}
 		}
 		if (final == "old") != hasTmp {
-			t.Fatalf("seed %d: only half of a rename has survived:\n%s", seed, show(all))
+			t.Fatalf("seed %d: the rename was applied only partially, want it to be atomic:\n%s", seed, show(all))
 		}
 		text := all[filepath.Join(root, "big")]
 		for _, r := range text {
 			if r != 'x' && r != 0 {
-				t.Fatalf("seed %d: %q was never written", seed, r)
+				t.Fatalf("seed %d: the file contains %q, which was never written", seed, r)
 			}
 		}
 		seen["renamed "+fmt.Sprint(!hasTmp)] = true
@@ -282,7 +283,7 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 	}
 	for _, outcome := range []string{"renamed true", "renamed false", "size 0", "size 2048", "torn"} {
 		if !seen[outcome] {
-			t.Errorf("no cut ended with %q", outcome)
+			t.Errorf("no seed produced the outcome %q, want at least one", outcome)
 		}
 	}
 }
@@ -311,7 +312,7 @@ func journaled(t *testing.T) (root string, f vfs.File) {
 func wantFile(t *testing.T, root, want string) {
 	t.Helper()
 	if got, err := os.ReadFile(filepath.Join(root, "f")); err != nil || string(got) != want {
-		t.Errorf("the file has %q, %v, want %q", got, err, want)
+		t.Errorf("ReadFile = %q, %v, want %q", got, err, want)
 	}
 }
 

@@ -118,7 +118,7 @@ func (r *rules) strike(op vfs.Op, after bool) error {
 	rule := r.find(op, filepath.ToSlash(within), after)
 	switch rule.Action {
 	case Fail:
-		return fmt.Errorf("%s %s: %w (by order of a test)", op.Kind, op.Name, rule.Errno)
+		return fmt.Errorf("%s %s: %w (injected by a test)", op.Kind, op.Name, rule.Errno)
 	case Delay:
 		time.Sleep(time.Duration(rule.DelayMs) * time.Millisecond)
 	case Kill:

@@ -52,7 +52,7 @@ func TestRules_ApplyOnlyToMatchingOperations(t *testing.T) {
 	}
 	for i, want := range []error{nil, syscall.EIO, nil} {
 		if err := f.Sync(); !errors.Is(err, want) {
-			t.Errorf("sync %d: %v, want %v", i, err, want)
+			t.Errorf("Sync call %d returned %v, want %v", i, err, want)
 		}
 		if err := other.Sync(); err != nil {
 			t.Errorf("Sync of a file that matches no rule returned %v, want nil", err)
@@ -107,7 +107,7 @@ func TestRules_WallClockIsMovedAndTheMonotonicIsNot(t *testing.T) {
 	c.Order(Orders{ClockMs: -time.Hour.Milliseconds()})
 	off := time.Since(w.Clock())
 	if off < 59*time.Minute || off > 61*time.Minute {
-		t.Errorf("the clock is behind by %v, want an hour", off)
+		t.Errorf("the wall clock is behind by %v, want about an hour", off)
 	}
 	if took := w.Elapsed() - before; took < 0 || took > 10*time.Minute {
 		t.Errorf("Elapsed advanced by %v, want it to ignore the wall clock", took)

@@ -44,7 +44,7 @@ func Read(t testing.TB, path string) []Block {
 		}
 	}
 	if open != nil {
-		t.Fatalf("%s:%d: the block has no end", path, open.Line)
+		t.Fatalf("%s:%d: code block is missing its closing fence", path, open.Line)
 	}
 	return blocks
 }

@@ -29,7 +29,7 @@ func StartProgram(t testing.TB, program string, options ...string) string {
 			"--enable-debug-command", "yes", "--dir", filepath.Dir(socket),
 		}, options...)...)
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v (install redis-server, or name it in REDIS_SERVER)", err)
+		t.Fatalf("%v (install redis-server, or set REDIS_SERVER to its path)", err)
 	}
 	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
 	suite.EventuallySucceeds(t, func() error {

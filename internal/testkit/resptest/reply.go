@@ -85,7 +85,7 @@ func matchOne(reply string, want any) bool {
 			return r.Null && r.Kind == '*'
 		}
 	}
-	panic(fmt.Sprintf("resptest: a wanted reply cannot have the type %T", want))
+	panic(fmt.Sprintf("resptest: unsupported type %T for an expected reply", want))
 }
 
 func matchText(r resp.Reply, want string) bool {

@@ -15,7 +15,7 @@ import (
 func Check(t testing.TB, replies string, want ...any) {
 	t.Helper()
 	if !Match(replies, want...) {
-		t.Fatalf("got the replies %.400q, want %.400s", replies, fmt.Sprintf("%v", want))
+		t.Fatalf("got replies %.400q, want %.400s", replies, fmt.Sprintf("%v", want))
 	}
 }
 
@@ -143,7 +143,7 @@ func (c *Client) WantMessages(want ...string) {
 	c.T.Helper()
 	for _, message := range want {
 		if before := c.Until(message); len(before) > 0 {
-			c.T.Fatalf("got %q before %q", before, message)
+			c.T.Fatalf("got unexpected messages %q before %q", before, message)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (w *world) silent(c net.Conn, within time.Duration) {
 	w.Helper()
 	c.SetReadDeadline(time.Now().Add(within))
 	if n, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		w.Fatalf("%d bytes, %v", n, err)
+		w.Fatalf("Read = %d, %v, want a timeout", n, err)
 	}
 	c.SetReadDeadline(time.Time{})
 }
@@ -103,7 +103,7 @@ func TestFaults_AfterACutOneWayTheBytesArriveLate(t *testing.T) {
 		w.silent(w.server, 10*time.Second)
 		w.net.SetPath(two, one, Path{Latency: time.Millisecond})
 		if late := w.receive(w.server, 7); late < time.Second || late > 10*time.Second {
-			w.Errorf("the bytes arrived %v after the end of the cut", late)
+			w.Errorf("the data arrived %v after the path was restored, want between 1s and 10s", late)
 		}
 	})
 }
@@ -122,7 +122,7 @@ func TestFaults_WithoutAcknowledgementsWritesBlock(t *testing.T) {
 		w.caller.SetWriteDeadline(time.Now().Add(time.Minute))
 		n, err := w.caller.Write(make([]byte, 2*sendBuffer))
 		if n != sendBuffer || !errors.Is(err, os.ErrDeadlineExceeded) {
-			w.Errorf("wrote %d bytes, %v", n, err)
+			w.Errorf("Write = %d, %v, want a timeout after exactly filling the send buffer", n, err)
 		}
 		w.receive(w.server, sendBuffer)
 	})
@@ -133,7 +133,7 @@ func TestFaults_SlowReaderSlowsTheWriter(t *testing.T) {
 		w.caller.SetWriteDeadline(time.Now().Add(time.Second))
 		n, _ := w.caller.Write(make([]byte, 10<<20))
 		if n < receiveBuffer || n > receiveBuffer+sendBuffer+segmentBytes {
-			w.Errorf("wrote %d bytes to a connection that nobody reads", n)
+			w.Errorf("wrote %d bytes to a connection with no reader, want about the size of the socket buffers", n)
 		}
 		w.caller.SetWriteDeadline(time.Time{})
 		w.receive(w.server, n)
@@ -160,7 +160,7 @@ func TestFaults_SwitchedOffMachineIsFoundByKeepalive(t *testing.T) {
 		w.net.PowerOff(one)
 		w.ends(w.caller, syscall.ETIMEDOUT, usualIdle+usualProbes*usualIdle-time.Millisecond)
 		if _, err := w.server.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
-			w.Errorf("a machine that is off reads: %v", err)
+			w.Errorf("Read on a powered-off machine returned %v, want net.ErrClosed", err)
 		}
 	})
 }
@@ -197,7 +197,7 @@ func TestFaults_ClosedConnectionAnswersWithAReset(t *testing.T) {
 		w.send(w.caller, 1)
 		time.Sleep(time.Second)
 		if _, err := w.caller.Write([]byte("x")); !errors.Is(err, syscall.ECONNRESET) {
-			w.Errorf("after the reset: %v", err)
+			w.Errorf("Write after the reset returned %v, want ECONNRESET", err)
 		}
 	})
 }
@@ -209,7 +209,7 @@ func TestFaults_HalfAConnectionStaysOpen(t *testing.T) {
 		w.send(w.server, 5)
 		w.receive(w.caller, 5)
 		if _, err := w.caller.Write([]byte("x")); !errors.Is(err, syscall.EPIPE) {
-			w.Errorf("a write after the end: %v", err)
+			w.Errorf("Write after CloseWrite returned %v, want EPIPE", err)
 		}
 	})
 }
@@ -240,14 +240,14 @@ func TestDial_FailsAsInARealNetwork(t *testing.T) {
 			{"an open port", one + ":700", Path{}, nil, 2 * time.Millisecond},
 			{"a closed port", one + ":701", Path{}, syscall.ECONNREFUSED, 2 * time.Millisecond},
 			{"no machine", "10.0.0.9:700", Path{}, syscall.ETIMEDOUT, 127 * time.Second},
-			{"a cut network", one + ":700", Path{Cut: true}, syscall.ETIMEDOUT, 127 * time.Second},
+			{"a cut path", one + ":700", Path{Cut: true}, syscall.ETIMEDOUT, 127 * time.Second},
 		} {
 			c.path.Latency = time.Millisecond
 			w.net.SetPath(two, one, c.path)
 			began := time.Now()
 			conn, err := caller.Dial(w.Context(), c.address, net.KeepAliveConfig{})
 			if !errors.Is(err, c.want) {
-				w.Errorf("%s: %v, want %v", c.name, err, c.want)
+				w.Errorf("Dial with %s returned %v, want %v", c.name, err, c.want)
 			}
 			w.took(time.Since(began), c.after)
 			if err == nil {
@@ -257,7 +257,7 @@ func TestDial_FailsAsInARealNetwork(t *testing.T) {
 		ctx, cancel := context.WithTimeout(w.Context(), time.Second)
 		defer cancel()
 		if _, err = caller.Dial(ctx, "10.0.0.9:700", net.KeepAliveConfig{}); !errors.Is(err, context.DeadlineExceeded) {
-			w.Errorf("at the end of the context: %v", err)
+			w.Errorf("Dial with an expiring context returned %v, want context.DeadlineExceeded", err)
 		}
 	})
 }
@@ -271,12 +271,12 @@ func TestFaults_PortIsFreeAgainAfterClose(t *testing.T) {
 				w.Fatal(err)
 			}
 			if _, err := p.Listen("0.0.0.0:700", net.KeepAliveConfig{}); !errors.Is(err, syscall.EADDRINUSE) {
-				w.Errorf("the port twice: %v", err)
+				w.Errorf("Listen on a port that is in use returned %v, want EADDRINUSE", err)
 			}
 			l.Close()
 		}
 		if _, err := p.Listen(two+":700", net.KeepAliveConfig{}); !errors.Is(err, syscall.EADDRNOTAVAIL) {
-			w.Errorf("the address of another machine: %v", err)
+			w.Errorf("Listen on another machine's address returned %v, want EADDRNOTAVAIL", err)
 		}
 	})
 }
@@ -305,14 +305,14 @@ func TestFaults_ProcessHasALimitOfSockets(t *testing.T) {
 			w.Fatal(err)
 		}
 		if _, err := l.Accept(); !errors.Is(err, syscall.EMFILE) {
-			w.Errorf("above the limit: %v", err)
+			w.Errorf("Accept at the descriptor limit returned %v, want EMFILE", err)
 		}
 		if _, err := server.Dial(w.Context(), two+":1", net.KeepAliveConfig{}); !errors.Is(err, syscall.EMFILE) {
-			w.Errorf("above the limit: %v", err)
+			w.Errorf("Dial at the descriptor limit returned %v, want EMFILE", err)
 		}
 		first.Close()
 		if second, err := l.Accept(); err != nil {
-			w.Errorf("a connection that had to wait: %v", err)
+			w.Errorf("Accept after freeing a descriptor returned %v, want nil", err)
 		} else {
 			second.Close()
 		}
@@ -336,9 +336,9 @@ func TestFaults_SeedDecidesTheJitter(t *testing.T) {
 		return all
 	}
 	if !bytes.Equal(arrivals(1), arrivals(1)) {
-		t.Error("the same seed gave other times")
+		t.Error("two runs with the same seed had different arrival times, want identical times")
 	}
 	if bytes.Equal(arrivals(1), arrivals(2)) {
-		t.Error("another seed gave the same times")
+		t.Error("two runs with different seeds had identical arrival times, want different times")
 	}
 }

@@ -56,10 +56,10 @@ func TestTrack_RepeatsATestWhenItsProgramChanges(t *testing.T) {
 	write("program/main.go", `package main; import _ "example/library"; func main() {}`)
 	write("library/library.go", "package library")
 
-	wantCached("at first", false)
+	wantCached("on the first run", false)
 	wantCached("without a change", true)
 	write("library/library.go", `package library; func init() { panic("broken") }`)
-	wantCached("after a change of an imported package", false)
+	wantCached("after an imported package changed", false)
 	write("program/more.go", "package main")
 	wantCached("after a file was added", false)
 }

@@ -26,7 +26,7 @@ func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("RAPID_SEED"), "1"), 10, 63)
 	if err != nil {
-		t.Fatalf("RAPID_SEED: %v", err)
+		t.Fatalf("invalid RAPID_SEED: %v", err)
 	}
 	t.Logf("RAPID_SEED=%d", seed)
 	return seed
@@ -52,7 +52,7 @@ func EventuallySucceeds(t testing.TB, check func() error) {
 	for err := check(); err != nil; err = check() {
 		waited := time.Since(began)
 		if waited > time.Minute {
-			t.Fatalf("not within a minute: %v", err)
+			t.Fatalf("condition not met within one minute: %v", err)
 		}
 		time.Sleep(min(100*time.Microsecond+waited/4, 20*time.Millisecond))
 	}

@@ -38,7 +38,7 @@ func Claim(n int) (first int, release func(), err error) {
 		}
 		release()
 	}
-	return 0, nil, fmt.Errorf("found no %d free ports", n)
+	return 0, nil, fmt.Errorf("could not find %d consecutive free ports", n)
 }
 
 // claim tries to claim the given number of consecutive blocks, starting at port first. The caller

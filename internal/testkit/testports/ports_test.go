@@ -10,11 +10,11 @@ func TestTake_KeepsPortsWithoutAListenerUntilTheTestEnds(t *testing.T) {
 			release, ok := claim(block, 1)
 			release()
 			if ok {
-				t.Errorf("port %d was claimed twice", block)
+				t.Errorf("claim(%d) succeeded, want it to fail because Take holds the block", block)
 			}
 		}
 	})
 	if first < lowest || first+15 > end {
-		t.Errorf("the first port is %d", first)
+		t.Errorf("Take(15) = %d, want all ports within [%d, %d)", first, lowest, end)
 	}
 }

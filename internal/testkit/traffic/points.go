@@ -25,14 +25,14 @@ func (w *Traffic) CheckUndo(db *client.Client, points int) {
 	}
 	events, err := past.Events(ctx)
 	if len(events) == 0 || events[0].Command != "FLUSHALL" || events[0].User != "default" {
-		t.Fatalf("traffic: the flush is not among %+v: %v", events, err)
+		t.Fatalf("traffic: Events() = %+v, %v, want a FLUSHALL by the default user first", events, err)
 	}
 	state, err := checker.Restored(ctx, past, events[0].Before())
 	if err == nil {
 		err = w.Check(state, w.Ended, time.Now())
 	}
 	if err != nil {
-		t.Errorf("traffic: the state before the flush: %v", err)
+		t.Errorf("traffic: check the state before the flush: %v", err)
 	}
 	w.CheckPoints(past, points)
 }
@@ -57,7 +57,7 @@ func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 			err = w.CheckAt(state, at)
 		}
 		if err != nil {
-			w.t.Fatalf("traffic: the state at %v: %v", at.Sub(w.Began), err)
+			w.t.Fatalf("traffic: check the state restored at %v: %v", at.Sub(w.Began), err)
 		}
 		margins = append(margins, max(at.Sub(w.AppliedBy(at)), 0).Round(time.Millisecond))
 		if !slices.ContainsFunc(states, func(s checker.State) bool { return maps.EqualFunc(s, state, slices.Equal) }) {
@@ -65,7 +65,7 @@ func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 		}
 	}
 	slices.Sort(margins)
-	w.t.Logf("traffic: %d points with %d different states, from %d bases. The check has allowed the lack of "+
-		"writes of the last %v (median) to %v",
+	w.t.Logf("traffic: checked %d restore points with %d distinct states, using %d base snapshots; writes "+
+		"were allowed to be missing from the last %v (median) to %v (maximum)",
 		len(margins), len(states), len(past.Bases), margins[len(margins)/2], margins[len(margins)-1])
 }

@@ -100,7 +100,7 @@ func (w *Traffic) Await(requests int) {
 	defer cancel()
 	for goal := w.succeeded.Load() + int64(requests); w.succeeded.Load() < goal; {
 		if !timeutil.Sleep(ctx, 5*time.Millisecond) {
-			w.t.Fatalf("traffic: fewer than %d requests have succeeded within %v", requests, timeout)
+			w.t.Fatalf("traffic: fewer than %d requests succeeded within %v", requests, timeout)
 		}
 	}
 }
@@ -123,11 +123,11 @@ func (w *Traffic) Stop() {
 	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
 	defer cancel()
 	if unread := w.reader.ReadAll(ctx); unread > 0 {
-		w.t.Fatalf("traffic: %d keys cannot be read at the end", unread)
+		w.t.Fatalf("traffic: the final read failed for %d keys", unread)
 	}
 	r := w.txns.Check()
 	if r.Verdict != history.Legal {
-		w.t.Fatalf("traffic: the transactions are %v\n%s", r.Verdict, r.Evidence())
+		w.t.Fatalf("traffic: the verdict on the transaction history is %v\n%s", r.Verdict, r.Evidence())
 	}
 	w.t.Logf("traffic: %+v", r.Total())
 }

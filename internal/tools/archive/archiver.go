@@ -68,12 +68,12 @@ const (
 // that the client sees why the request failed.
 const claimTime = 4 * time.Second
 
-var errSlowStore = errors.New("the store has not answered in time: " +
-	"check the server's AWS_ENDPOINT_URL, credentials and network, and try again")
+var errSlowStore = errors.New("the object store did not respond in time: check the server's " +
+	"AWS_ENDPOINT_URL, credentials and network, and try again")
 
 // notBegun is the problem reported between a change of the archive setting and the node's first
 // uploads to the new location.
-const notBegun = "the place is new, and the first uploads are not complete"
+const notBegun = "the location is new, and the first uploads have not finished yet"
 
 // An Archiver uploads the change logs of the partitions that its node leads. The work is divided
 // into jobs, each with its own goroutine: one per partition, plus a few node-wide jobs. Its methods
@@ -255,7 +255,8 @@ func (a *Archiver) endRound(id int, err error) {
 		a.failures.Add(1)
 		if now := a.o.Node.Now(); now-a.warnedAt >= warnEvery.Milliseconds() {
 			a.warnedAt = now
-			a.o.Logger.Warn("the archive is not up to date; the node keeps trying", "place", a.place, "err", err)
+			a.o.Logger.Warn("the archive is falling behind; the node will keep retrying",
+				"place", a.place, "err", err)
 		}
 	})
 }
@@ -305,7 +306,8 @@ func (a *Archiver) Status() *wire.ArchiveStatus {
 		case j.problem != "":
 			s.Problem = j.problem
 		case lag > maxLag:
-			s.Problem = fmt.Sprintf("it may lack the writes of the last %v: check the store", lag.Truncate(time.Second))
+			s.Problem = fmt.Sprintf("it may be missing writes from the last %v: check the archive's storage",
+				lag.Truncate(time.Second))
 		}
 	}
 	return s

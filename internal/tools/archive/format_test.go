@@ -32,7 +32,7 @@ func FuzzNames_ParseOnlyTheirOwnForm(f *testing.F) {
 		count(parseChapter(name))
 		count(parsePartitionDir(name))
 		if kinds > 1 || (kinds == 1 && strings.HasSuffix(name, ".tmp")) {
-			t.Errorf("%q has %d meanings", name, kinds)
+			t.Errorf("%q parses as %d kinds of name, want at most one, and none for a temporary file", name, kinds)
 		}
 	})
 }
@@ -70,7 +70,8 @@ func TestClaim_ConcurrentClaimsLeaveOneOwner(t *testing.T) {
 	var faster error
 	slower := claim(overtaken{dir, func() { faster = claim(dir, markerOf("a")) }}, markerOf("b"))
 	if m, err := readMarker(dir); faster != nil || slower == nil || err != nil || m.ClusterID != markerOf("a").ClusterID {
-		t.Errorf("the claims have returned %v and %v; the marker is %v, %v", faster, slower, m, err)
+		t.Errorf("the faster claim returned %v and the slower one %v; readMarker() = %v, %v; want only the "+
+			"faster claim to succeed", faster, slower, m, err)
 	}
 }
 
@@ -100,7 +101,7 @@ func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
 		return nil
 	})
 	if string(got) != "123456789" || err != nil {
-		t.Errorf("the content is %s, %v, want 123456789", got, err)
+		t.Errorf("read the record indexes %s, error %v, want 123456789", got, err)
 	}
 }
 
@@ -115,17 +116,17 @@ func TestRetention_KeepsABaseUntilTheNextOneCanServe(t *testing.T) {
 		other aged
 		want  uint64
 	}{
-		"it can":                             {base(9, []int{1}), aged{old: []Base{base(8, nil)}}, 9},
+		"the newer base is usable":           {base(9, []int{1}), aged{old: []Base{base(8, nil)}}, 9},
 		"its child has no old base snapshot": {base(9, []int{1}), aged{}, 5},
 		"its child has no folder":            {base(9, []int{2}), aged{}, 5},
-		"a transaction may lack part":        {base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{}, 5},
+		"a transaction may be partial":       {base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{}, 5},
 		"the other part is in a base snapshot": {
 			base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{newest: changelog.Cursor{Index: 4}}, 9},
 	} {
 		all := []aged{{old: []Base{base(5, nil), c.newer}}, c.other}
 		dropUnusable(all)
 		if got := all[0].old[len(all[0].old)-1].Index; got != c.want {
-			t.Errorf("%s: the base snapshot at %d is kept", name, got)
+			t.Errorf("%s: dropUnusable kept the base snapshot at index %d, want %d", name, got, c.want)
 		}
 	}
 }

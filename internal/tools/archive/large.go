@@ -39,7 +39,7 @@ func (u *uploader) putLarge(o *object, start []byte, unread *io.SectionReader) e
 			return err
 		}
 		if written != size {
-			return fmt.Errorf("the records of %s have changed during the upload", path)
+			return fmt.Errorf("the records of %s changed during the upload", path)
 		}
 		return binary.Write(out, binary.LittleEndian, sum.Sum32())
 	})

@@ -62,7 +62,7 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 	case len(clusters) == 0:
 		return m, fmt.Errorf("%s %w", dir, ErrNoArchive)
 	case len(clusters) > 1:
-		return m, fmt.Errorf("%s belongs to several clusters: delete the wrong one of %s and %s",
+		return m, fmt.Errorf("%s is claimed by more than one cluster: delete whichever of %s and %s is wrong",
 			dir, markerName(clusters[0]), markerName(clusters[1]))
 	}
 	f, err := dir.Open(markerName(clusters[0]))
@@ -79,7 +79,7 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 		return m, fmt.Errorf("%s: %w", dir, version.ErrDevelopmentFormat)
 	}
 	if m.Version > formatVersion {
-		return m, fmt.Errorf("%s has format version %d: use a newer program", dir, m.Version)
+		return m, fmt.Errorf("%s uses format version %d: use a newer version of VegaDB", dir, m.Version)
 	}
 	validPartitions := m.Partitions >= 1 && m.Partitions <= changelog.MaxPartitions
 	if err != nil || m.Format != formatName || m.ClusterID != clusters[0] || !validPartitions {
@@ -89,7 +89,7 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 }
 
 func errForeign(dir backup.Folder, cluster string) error {
-	return fmt.Errorf("%s is the archive of another cluster (%.8s): choose an empty place", dir, cluster)
+	return fmt.Errorf("%s is the archive of another cluster (%.8s): choose an empty location", dir, cluster)
 }
 
 // claim makes an empty folder the archive of m's cluster. It does nothing if the folder already
@@ -108,7 +108,7 @@ func claim(dir backup.Folder, m marker) error {
 	}
 	// The folder counts as empty if it holds only temporary files from an interrupted claim.
 	if slices.ContainsFunc(names, func(other string) bool { return !strings.HasPrefix(other, name) }) {
-		return fmt.Errorf("%s is not empty: choose an empty place", dir)
+		return fmt.Errorf("%s is not empty: choose an empty location", dir)
 	}
 	return putMarker(dir, m)
 }

@@ -147,12 +147,13 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 	// partition should be.
 	if h.Lineage == nil && partition < r.Roots {
 		r.LacksReports = true
-		r.problems = append(r.problems, fmt.Errorf("%s lacks partition %d", r.folder(progressDir), partition))
+		r.problems = append(r.problems, fmt.Errorf("%s contains no report for partition %d",
+			r.folder(progressDir), partition))
 	}
 	if h.Index <= t.end {
 		t.complete = max(t.complete, h.Complete)
 	} else {
-		r.problems = append(r.problems, fmt.Errorf("partition %d lacks its newest records, from index %d to %d",
+		r.problems = append(r.problems, fmt.Errorf("partition %d is missing its newest records, from index %d to %d",
 			partition, t.end+1, h.Index))
 	}
 	return t, err

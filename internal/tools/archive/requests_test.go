@@ -141,7 +141,8 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 			const checks = 4
 			time.Sleep(checks * checkEvery)
 			if got, s := requests.Load(), a.Status(); got > checks*c.requests || node.bases.Load() != c.newBases || !s.Complete {
-				t.Errorf("%+v: %d requests in %d checks, %d base snapshots, %+v", c, got, checks, node.bases.Load(), s)
+				t.Errorf("%+v: got %d requests in %d checks, %d new base snapshots and status %+v, want "+
+					"counts within the case's limits and a complete archive", c, got, checks, node.bases.Load(), s)
 			}
 		})
 	}

@@ -61,7 +61,8 @@ func TestRetention_DeletesNothingBecauseOfAJumpOfTheClock(t *testing.T) {
 		ahead.Store(int64(2 * time.Hour))
 		time.Sleep(40 * time.Minute) // retention runs every 15 minutes
 		if _, err := s.get(paths[0]); err != nil {
-			t.Fatalf("after a jump of the clock, a base snapshot of 41 minutes ago is gone: %v", err)
+			t.Fatalf("after a clock jump, reading a 41-minute-old base snapshot returned %v, want "+
+				"it to be retained", err)
 		}
 		ahead.Store(0)
 		time.Sleep(40 * time.Minute)

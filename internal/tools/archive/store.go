@@ -159,7 +159,7 @@ func readAll(f snapshot.File, most int64) ([]byte, error) {
 		return nil, err
 	}
 	if size > most {
-		return nil, fmt.Errorf("%s is %w: it has %d bytes", f.Name(), backup.ErrDamaged, size)
+		return nil, fmt.Errorf("%s is %w: its size of %d bytes exceeds the limit", f.Name(), backup.ErrDamaged, size)
 	}
 	all := make([]byte, size)
 	if _, err := io.ReadFull(io.NewSectionReader(f, 0, size), all); err != nil {
@@ -183,7 +183,7 @@ func (s store) getPage(partition int, o object) (changelog.Page, error) {
 	}
 	page, err := changelog.DecodePage(content)
 	if err != nil || page.After != o.after || page.Last != o.last {
-		return changelog.Page{}, fmt.Errorf("%w, or a newer version has written it", s.damaged(o.path(partition)))
+		return changelog.Page{}, fmt.Errorf("%w, or was written by a newer version", s.damaged(o.path(partition)))
 	}
 	return page, nil
 }

@@ -75,8 +75,8 @@ func (s *surveyor) round() (done bool, err error) {
 		j.whole = silent < 0
 		j.problem = ""
 		if silent >= 0 && time.Since(s.healthyAt) > maxLag {
-			j.problem = fmt.Sprintf("nothing of partition %d arrives in it: "+
-				"each partition needs a leader, and all nodes must see the same place", silent)
+			j.problem = fmt.Sprintf("no uploads are arriving for partition %d: each partition needs a "+
+				"leader, and all nodes must have access to the same location", silent)
 		}
 	})
 	if silent >= 0 {
@@ -100,8 +100,9 @@ func (s *surveyor) reportFork(own *timeline) error {
 	}
 	other := own.others[0].named
 	s.rivals.Store(&rivals)
-	problem := fmt.Sprintf("it has forked: this cluster is on timeline %v, but node %s has uploaded timeline %v. "+
-		"Stop the copy, if one runs. To keep this cluster's timeline: vega-client backup choose %s %[1]v",
+	problem := fmt.Sprintf("it has forked: this cluster is on timeline %v, but node %s has uploaded "+
+		"timeline %v. If a copy of the cluster is running, stop it. To keep this cluster's timeline, run: "+
+		"vega-client backup choose %s %[1]v",
 		own.named.Timeline, other.Addr, other.Timeline, s.root)
 	s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, problem })
 	return errors.New(problem)

@@ -189,13 +189,15 @@ func (s store) choose(reports []*report, name string) (*timeline, error) {
 	text := ""
 	for _, t := range ends {
 		r := t.named
-		text += fmt.Sprintf("\n  timeline %v: node %s was started at %s, and ran until at least %s",
+		text += fmt.Sprintf("\n  timeline %v: node %s started at %s and ran until at least %s",
 			r.Timeline, r.Addr, FormatTime(r.Started), FormatTime(t.reports[0].Time))
 		if last, forked := t.forkFrom(ends[0].heads); forked {
-			text += fmt.Sprintf("; it leaves the first one after index %d of partition %d", last.Index, last.Partition)
+			text += fmt.Sprintf("; it diverges from the first timeline after index %d of partition %d",
+				last.Index, last.Partition)
 		}
 	}
-	return nil, fmt.Errorf("%s %w: a copy of the data was started, or the data was set back%s", s.root, ErrFork, text)
+	return nil, fmt.Errorf("%s %w: a copy of the data was started, or the data was rolled back%s",
+		s.root, ErrFork, text)
 }
 
 // Choose resolves a fork by marking every timeline except the named one as abandoned. From then on,

@@ -210,7 +210,7 @@ func (u *uploader) check() error {
 	u.gaps.Add(1)
 	u.bases.newest = baseName{}
 	u.restart(chapter{start: u.cursor})
-	return fmt.Errorf("partition %d has lost an object, and gets a new base snapshot", u.partition)
+	return fmt.Errorf("partition %d has lost an object, so a new base snapshot will be uploaded", u.partition)
 }
 
 // checkBase reports whether both the data file and the descriptor of a base snapshot exist. If the
@@ -281,7 +281,8 @@ func (u *uploader) skipGap() error {
 	if next <= u.cursor {
 		return &changelog.GapError{Partition: u.partition, After: u.cursor}
 	}
-	u.o.Logger.Warn("this node lacks records for the archive: it has a gap, unless an earlier leader uploads them",
+	u.o.Logger.Warn("this node is missing records that the archive needs; the archive will have a gap "+
+		"unless a previous leader uploads them",
 		"partition", u.partition, "after", u.cursor, "up_to", next)
 	u.gaps.Add(1)
 	u.restart(chapter{start: next})
@@ -308,7 +309,7 @@ func (u *uploader) markIncomplete() {
 		j.pending = 0
 		if u.lacksBase() {
 			j.problem = fmt.Sprintf(
-				"partition %d has no base snapshot for its newest records: one is being uploaded", u.partition)
+				"partition %d has no base snapshot for its newest records; one is being uploaded", u.partition)
 		}
 	})
 }

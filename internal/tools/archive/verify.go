@@ -73,7 +73,8 @@ func (r *Reader) Gaps() (gaps []error) {
 		case before == nil && (open || t.lost):
 			gaps = append(gaps, fmt.Errorf("partition %d has no base snapshot", partition))
 		case before != nil && (open || before.Last < t.end):
-			gaps = append(gaps, fmt.Errorf("partition %d has a gap after index %d: no state from %s on can be restored",
+			gaps = append(gaps, fmt.Errorf("partition %d has a gap after index %d: no state from %s onward "+
+				"can be restored",
 				partition, before.Last, FormatTime(before.until)))
 		}
 	}
@@ -137,7 +138,8 @@ func (r *Reader) checkChildren(page *changelog.Page, by int64) error {
 	for _, record := range page.Records {
 		overdue := by-record.Time > failureGrace.Milliseconds()
 		if child := record.Split.Into; record.Split.At != 0 && overdue && r.lacks(child) {
-			return fmt.Errorf("partition %d was split off, and all its objects are missing: %w", child, backup.ErrDamaged)
+			return fmt.Errorf("partition %d was created by a split, but all of its objects are missing: %w",
+				child, backup.ErrDamaged)
 		}
 	}
 	return nil
@@ -153,7 +155,7 @@ func (r *Reader) verifyBase(ctx context.Context, b *Base) error {
 		return fmt.Errorf("%s is %w: %w", f.Name(), backup.ErrDamaged, err)
 	}
 	if err == nil && (int(info.Group) != b.Partition+1 || info.Index != b.Index) {
-		return fmt.Errorf("%s is %w: it has another partition or index", f.Name(), backup.ErrDamaged)
+		return fmt.Errorf("%s is %w: its partition or index does not match its name", f.Name(), backup.ErrDamaged)
 	}
 	return err
 }

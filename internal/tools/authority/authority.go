@@ -91,7 +91,8 @@ var names = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 // kept if they are still valid for the same hosts.
 func (a *Authority) Node(name string, hosts []string) error {
 	if !names.MatchString(name) || name == "clients" {
-		return fmt.Errorf("%q cannot be the name of a node's folder: use letters, digits, dots and hyphens", name)
+		return fmt.Errorf("%q is not a valid name for a node's directory: use letters, digits, "+
+			"dots and hyphens", name)
 	}
 	if err := os.MkdirAll(a.path(name), 0o700); err != nil {
 		return err
@@ -119,7 +120,7 @@ func (a *Authority) Node(name string, hosts []string) error {
 // setting).
 func (a *Authority) Client(name string) error {
 	if !names.MatchString(name) {
-		return fmt.Errorf("%q cannot be the name of a client's file: use letters, digits, dots and hyphens", name)
+		return fmt.Errorf("%q is not a valid name for a client's files: use letters, digits, dots and hyphens", name)
 	}
 	if err := os.MkdirAll(a.path("clients"), 0o700); err != nil {
 		return err
@@ -268,13 +269,14 @@ func (a *Authority) issue(file, ca string, cert *x509.Certificate) error {
 	if file != ca {
 		signedBy, err := tls.LoadX509KeyPair(a.path(ca+".crt"), a.path(ca+".key"))
 		if err != nil {
-			return fmt.Errorf("the CA %s: %w", a.path(ca+".crt"), err)
+			return fmt.Errorf("load the CA %s: %w", a.path(ca+".crt"), err)
 		}
 		parent = signedBy.Leaf
 		signer = signedBy.PrivateKey
 		if parent.NotAfter.Before(a.now) {
 			return fmt.Errorf(
-				"the CA %s has expired on %s: create a new folder, and give its files to all nodes and clients",
+				"the CA %s has expired (on %s): create a new CA in another directory, and distribute its "+
+					"files to all nodes and clients",
 				a.path(ca+".crt"), parent.NotAfter.Format(time.DateOnly))
 		}
 		if cert.NotAfter.After(parent.NotAfter) {

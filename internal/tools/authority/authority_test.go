@@ -71,18 +71,18 @@ func TestAuthority_CertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
 		return config
 	}
 	if err := connect(t, mutual("db1/peer"), mutual("db2/peer")); err != nil {
-		t.Errorf("two nodes: %v", err)
+		t.Errorf("handshake between two nodes returned %v, want nil", err)
 	}
 	for _, pair := range []string{"clients/shop", "db2/server"} {
 		if err := connect(t, mutual("db1/peer"), mutual(pair)); err == nil {
-			t.Errorf("%s is accepted as a node", pair)
+			t.Errorf("%s was accepted as a peer certificate, want it rejected", pair)
 		}
 	}
 
 	roots := x509.NewCertPool()
 	ca, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
 	if err != nil || !roots.AppendCertsFromPEM(ca) {
-		t.Fatal("no CA", err)
+		t.Fatalf("could not load ca.crt into the root pool (read error: %v)", err)
 	}
 	server := load(t, dir, "db1/server", "db1/clients-ca.crt").Config()
 	user, err := tls.LoadX509KeyPair(filepath.Join(dir, "clients/shop.crt"), filepath.Join(dir, "clients/shop.key"))
@@ -92,11 +92,11 @@ func TestAuthority_CertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
 	for host, good := range map[string]bool{"db1.example": true, "10.0.0.1": true, "127.0.0.1": true, "db2.example": false} {
 		err := connect(t, server, &tls.Config{RootCAs: roots, ServerName: host, Certificates: []tls.Certificate{user}})
 		if good != (err == nil) {
-			t.Errorf("a client that asks for %s: %v", host, err)
+			t.Errorf("handshake with server name %s returned %v, want success = %v", host, err, good)
 		}
 	}
 	if err := connect(t, server, &tls.Config{RootCAs: roots, ServerName: "db1.example"}); err == nil {
-		t.Error("a client without a certificate is accepted")
+		t.Error("a client without a certificate was accepted, want it rejected")
 	}
 }
 
@@ -121,14 +121,14 @@ func TestAuthority_OnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
 	}
 	later := now.Add(lifetime - 10*day)
 	if got := renewed(later, 9*day); got != nil {
-		t.Errorf("10 days before they expire, 9 wanted: %v", got)
+		t.Errorf("Renew(9 days) with 10 days left replaced %v, want none", got)
 	}
 	both := []string{"db1/peer.crt", "db1/server.crt"}
 	if got := renewed(later, 11*day); !slices.Equal(got, both) {
-		t.Errorf("10 days before they expire, 11 wanted: %v", got)
+		t.Errorf("Renew(11 days) with 10 days left replaced %v, want %v", got, both)
 	}
 	if cert, err := parse(filepath.Join(dir, "db1/server.crt")); err != nil || !slices.Equal(hostsOf(cert), []string{"a", "localhost", "10.0.0.1", "127.0.0.1", "::1"}) {
-		t.Errorf("renewed for other hosts: %v, %v", hostsOf(cert), err)
+		t.Errorf("the renewed certificate has the hosts %v (error %v), want the original hosts", hostsOf(cert), err)
 	}
 
 	// Simulate a crash between writing a key and writing its certificate.
@@ -136,7 +136,7 @@ func TestAuthority_OnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := renewed(later.Add(time.Hour), 0); !slices.Equal(got, both) {
-		t.Errorf("with a wrong and a missing key: %v", got)
+		t.Errorf("with one mismatched and one missing key, Renew replaced %v, want %v", got, both)
 	}
 
 	// A certificate is reissued only when its hosts change.
@@ -160,7 +160,7 @@ func TestAuthority_ACAIsNeverReplaced(t *testing.T) {
 	}
 	late := open(t, dir, now.Add(caLifetime+day))
 	if err := late.Node("db2", nil); err == nil || !strings.Contains(err.Error(), "has expired") {
-		t.Errorf("a CA that has expired: %v", err)
+		t.Errorf("Node() with an expired CA returned %v, want an error that reports the expiry", err)
 	}
 	if err := os.Remove(filepath.Join(dir, "ca.key")); err != nil {
 		t.Fatal(err)
@@ -170,10 +170,10 @@ func TestAuthority_ACAIsNeverReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Open(dir, now); err == nil || !strings.Contains(err.Error(), "ca.key") {
-		t.Errorf("without the CA's key: %v", err)
+		t.Errorf("Open() without the CA's key returned %v, want an error that names ca.key", err)
 	}
 	if after, err := os.ReadFile(filepath.Join(dir, "ca.crt")); err != nil || string(after) != string(before) {
-		t.Error("the CA whose key is elsewhere was replaced")
+		t.Error("Open() changed ca.crt when its key was missing, want it left untouched")
 	}
 }
 
@@ -181,10 +181,10 @@ func TestAuthority_InvalidFolderNamesAreRefused(t *testing.T) {
 	a := open(t, t.TempDir(), time.Now())
 	for _, name := range []string{"", "../x", "a/b", "clients", ".", "-x"} {
 		if a.Node(name, nil) == nil {
-			t.Errorf("node %q", name)
+			t.Errorf("Node(%q) succeeded, want an error", name)
 		}
 	}
 	if a.Client("../x") == nil {
-		t.Error("client ../x")
+		t.Error(`Client("../x") succeeded, want an error`)
 	}
 }

@@ -39,7 +39,7 @@ func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries
 	t := c.t
 	meta := snapshot.Meta{Group: uint32(partition + 1), Index: index, Timestamp: t.m.Moment.UnixMilli(), Partitions: 1}
 	if _, err := hex.Decode(meta.Cluster[:], []byte(fmt.Sprintf("%.32s", t.m.ClusterID))); err != nil {
-		return fmt.Errorf("the id of the cluster: %w", err)
+		return fmt.Errorf("invalid cluster ID: %w", err)
 	}
 	var info snapshot.Info
 	sum := sha256.New()

@@ -50,7 +50,7 @@ type Folder interface {
 
 // ErrUploadLost is returned if the object store has discarded a multipart upload or corrupted one
 // of its parts.
-var ErrUploadLost = errors.New("the store has lost a part of the upload")
+var ErrUploadLost = errors.New("the object store lost part of the upload")
 
 // ObjectScheme is the URL prefix of a folder in object storage.
 const ObjectScheme = "s3://"

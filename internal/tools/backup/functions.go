@@ -25,7 +25,7 @@ func (t *taker) addFunctions(ctx context.Context) error {
 		sources, err = rdb.RestoreLibraries(payload)
 	}
 	if err != nil {
-		return fmt.Errorf("function libraries: %w", err)
+		return fmt.Errorf("read the function libraries: %w", err)
 	}
 	if len(sources) > 0 {
 		t.m.Functions = payload
@@ -49,7 +49,7 @@ func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 
 // ErrLibraryExists is returned if the cluster already has a function library with the same name as
 // one in the backup.
-var ErrLibraryExists = errors.New("the cluster already has a function library of the backup")
+var ErrLibraryExists = errors.New("the cluster already has a function library that is also in the backup")
 
 // RestoreFunctions atomically loads the backup's function libraries into the cluster. Unless
 // replace is set, it returns ErrLibraryExists if a library name is already in use.

@@ -90,7 +90,7 @@ var (
 	// ErrCorrupt is returned if part of the backup is missing or has been altered.
 	ErrDamaged = errors.New("damaged")
 	// ErrNewer is returned if the backup uses a format version that is too new to read.
-	ErrNewer = errors.New("of a newer format")
+	ErrNewer = errors.New("in a newer format")
 )
 
 // fileName returns the file name of a partition.
@@ -131,18 +131,19 @@ func parseManifest(text []byte) (*Manifest, error) {
 	}
 	switch {
 	case len(bytes.TrimSpace(text[dec.InputOffset():])) > 0:
-		return nil, damaged("there is data after the manifest")
+		return nil, damaged("unexpected data after the manifest")
 	case m.Format == "vegadb-backup":
 		return nil, version.ErrDevelopmentFormat
 	case m.Format != formatName:
 		return nil, damaged("its format is %.40q, not %q", m.Format, formatName)
 	case m.Version > formatVersion:
-		return nil, fmt.Errorf("%w: version %d, this program knows up to %d", ErrNewer, m.Version, formatVersion)
+		return nil, fmt.Errorf("%w: it has version %d, but this tool supports only up to version %d",
+			ErrNewer, m.Version, formatVersion)
 	case m.Version < 1, m.Partitions < 1, m.Partitions > maxPartitions:
 		return nil, damaged("invalid version %d or number of partitions %d", m.Version, m.Partitions)
 	}
 	if id, err := hex.DecodeString(m.ClusterID); err != nil || len(id) != 16 {
-		return nil, damaged("%.40q is not a cluster id", m.ClusterID)
+		return nil, damaged("%.40q is not a valid cluster ID", m.ClusterID)
 	}
 	_, err := rdb.RestoreLibraries(m.Functions)
 	if err != nil && m.Functions != nil {
@@ -155,7 +156,7 @@ func parseManifest(text []byte) (*Manifest, error) {
 		inOrder := last < f.Partition && f.Partition < m.Partitions
 		validSum := err == nil && len(sum) == sha256.Size
 		if !inOrder || !validSum || f.Name != fileName(f.Partition) || f.Bytes < 0 {
-			return nil, damaged("entry %d of its files is invalid: partition %d, %.40q", i, f.Partition, f.Name)
+			return nil, damaged("entry %d in its file list is invalid: partition %d, %.40q", i, f.Partition, f.Name)
 		}
 		last = f.Partition
 	}
@@ -276,7 +277,7 @@ func Open(dir Folder) (*Backup, error) {
 		if err != nil {
 			return nil, err
 		}
-		return nil, fmt.Errorf("%s %w of %s: %d of %d partitions",
+		return nil, fmt.Errorf("%s %w from %s: %d of %d partitions",
 			dir, ErrIncomplete, m.Begun.Format(time.DateTime), len(m.Files), m.Partitions)
 	case st != complete:
 		return nil, fmt.Errorf("%s %w: there is no %s", dir, ErrNoBackup, manifestName)

@@ -10,9 +10,10 @@ func (m *Manifest) Metrics() (text []byte) {
 			name, help, m.ClusterID, value)
 	}
 	add("vegadb_backup_last_success_timestamp_seconds",
-		"Start of the latest backup that is complete. It contains every write acknowledged before.", m.Begun.Unix())
+		"Start time of the latest complete backup. The backup contains every write acknowledged before this time.",
+		m.Begun.Unix())
 	add("vegadb_backup_duration_seconds", "Duration of this backup.", int64(m.Completed.Sub(m.Begun).Seconds()))
-	add("vegadb_backup_entries", "Entries in this backup.", int64(m.Entries))
-	add("vegadb_backup_bytes", "Size of this backup.", m.Bytes)
+	add("vegadb_backup_entries", "Number of entries in this backup.", int64(m.Entries))
+	add("vegadb_backup_bytes", "Size of this backup in bytes.", m.Bytes)
 	return text
 }

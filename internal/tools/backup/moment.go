@@ -54,7 +54,7 @@ func (t *taker) fixMoment(ctx context.Context) error {
 		return err
 	}
 	if piece.Size < 1 || piece.Size > maxPartitions {
-		return fmt.Errorf("the node has begun a backup of %d partitions", piece.Size)
+		return fmt.Errorf("the node started a backup with an invalid number of partitions: %d", piece.Size)
 	}
 	t.m.Token, t.m.Moment = piece.Token, t.timestamp()
 	t.m.VersionOffset = wire.VersionOffset(piece.Index)

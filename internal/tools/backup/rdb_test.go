@@ -137,7 +137,8 @@ func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 		}
 		check(r.Err())
 		for key := range want {
-			t.Errorf("kind %d: the value with %s elements is missing or different", kind, key)
+			t.Errorf("kind %d: the value with %s elements is missing from the RDB file or differs "+
+				"from the original", kind, key)
 		}
 	}
 }

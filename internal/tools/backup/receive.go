@@ -32,7 +32,7 @@ var pauses = backoff.Bounds{First: 50 * time.Millisecond, Last: 2 * time.Second}
 
 // errGone means that the node no longer recognizes the backup's token, because leadership has moved
 // or the node has restarted.
-var errGone = errors.New("the node has closed the backup")
+var errGone = errors.New("the node no longer holds the backup's snapshot")
 
 // receive downloads, stores and verifies the file for one partition.
 func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
@@ -82,12 +82,12 @@ func (r *reception) run(ctx context.Context, out io.Writer) error {
 		case r.off == 0:
 		case piece.Token != r.piece.Token || piece.Size != r.piece.Size ||
 			piece.Index != r.piece.Index || piece.Entries != r.piece.Entries:
-			return errors.New("the node has changed the backup during the transfer")
+			return errors.New("the node's snapshot changed during the transfer")
 		case len(piece.Data) == 0:
 			return fmt.Errorf("the node stopped after %d of %d bytes", r.off, piece.Size)
 		}
 		if uint64(r.off)+uint64(len(piece.Data)) > piece.Size || piece.Size == 0 {
-			return fmt.Errorf("the node sent %d bytes, but the file has %d",
+			return fmt.Errorf("the node sent %d bytes, but the file size is %d",
 				uint64(r.off)+uint64(len(piece.Data)), piece.Size)
 		}
 		r.piece = piece

@@ -14,7 +14,7 @@ import (
 
 // ErrInterrupted is returned if Scan lost its snapshots after it had already delivered some
 // entries.
-var ErrInterrupted = errors.New("a leader has changed during the transfer: begin again")
+var ErrInterrupted = errors.New("a leader changed during the transfer: try again")
 
 // Scan calls each for every entry in a consistent snapshot of the cluster, without storing a
 // backup. The returned manifest contains the snapshot's change feed position and the function

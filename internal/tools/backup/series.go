@@ -21,7 +21,7 @@ const (
 )
 
 // ErrRunning is returned if another process is already writing a backup to the same series.
-var ErrRunning = errors.New("another backup into this directory is running")
+var ErrRunning = errors.New("another backup to this directory is already running")
 
 // TakeNext adds a backup to the series in dir, using a new subfolder named after the current time.
 // It then removes the oldest complete backups of the same cluster until keep remain, always keeping
@@ -41,7 +41,7 @@ func TakeNext(ctx context.Context, db Cluster, dir Folder, keep int, o Options) 
 	now := o.Now().UTC()
 	next = dir.Sub(now.Format(seriesLayout))
 	if _, err := dir.Make(); err != nil {
-		return next, nil, fmt.Errorf("make %s: %w", dir, err)
+		return next, nil, fmt.Errorf("create %s: %w", dir, err)
 	}
 	mayBeRunning := func(time.Time) bool { return false }
 	switch lock, err := dir.Lock(); {
@@ -141,7 +141,7 @@ func remove(dir Folder) error {
 	}
 	for _, name := range names {
 		if !ours(name) {
-			return fmt.Errorf("%s %w without the backup: it also contains %s", dir, ErrNotEmpty, name)
+			return fmt.Errorf("%s %w apart from the backup: it also contains %s", dir, ErrNotEmpty, name)
 		}
 	}
 	if slices.Contains(names, manifestName) {

@@ -147,7 +147,7 @@ func (t *taker) makeFolder() (err error) {
 	t.progress = Progress{Partitions: len(t.m.Files), Of: t.m.Partitions}
 	t.made, err = t.dir.Make()
 	if err != nil {
-		return fmt.Errorf("make %s: %w", t.dir, err)
+		return fmt.Errorf("create %s: %w", t.dir, err)
 	}
 	return t.m.write(t.dir, partialName)
 }
@@ -252,7 +252,8 @@ func (t *taker) finish() (*Manifest, error) {
 	}
 	// From here on the backup is complete, even if the partial manifest cannot be removed.
 	if err := t.dir.Remove(partialName); err != nil {
-		return nil, fmt.Errorf("the backup is complete; remove %s from %s by hand: %w", partialName, t.dir, err)
+		return nil, fmt.Errorf("the backup is complete, but %s must be removed from %s manually: %w",
+			partialName, t.dir, err)
 	}
 	return t.m, nil
 }

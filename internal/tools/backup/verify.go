@@ -74,7 +74,7 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(
 		}
 	}
 	if total != f.Bytes {
-		return fmt.Errorf("%s is %w: it has %d bytes, the manifest says %d", path, ErrDamaged, total, f.Bytes)
+		return fmt.Errorf("%s is %w: it has %d bytes, but the manifest says %d", path, ErrDamaged, total, f.Bytes)
 	}
 	// Check the snapshot's own checksums before the SHA-256, because they can show where the
 	// corruption is.
@@ -82,7 +82,7 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(
 		return err
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != f.SHA256 {
-		return fmt.Errorf("%s is %w: its SHA-256 is %s, the manifest says %s", path, ErrDamaged, got, f.SHA256)
+		return fmt.Errorf("%s is %w: its SHA-256 is %s, but the manifest says %s", path, ErrDamaged, got, f.SHA256)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (b *Backup) Readable() error {
 }
 
 func errKind(path string, kind uint8) error {
-	return fmt.Errorf("%s contains a value of type %d, which this program does not know: use a newer version",
+	return fmt.Errorf("%s contains a value of type %d, which this version does not support: use a newer version",
 		path, kind)
 }
 
@@ -129,7 +129,7 @@ func checkMeta(path string, s *snapshot.Meta, m *Manifest, f *File) error {
 	cluster := hex.EncodeToString(s.Cluster[:])
 	switch {
 	case cluster != m.ClusterID:
-		return fmt.Errorf("%s is %w: it belongs to cluster %s, the backup to %s",
+		return fmt.Errorf("%s is %w: it belongs to cluster %s, but the backup belongs to %s",
 			path, ErrDamaged, cluster, m.ClusterID)
 	case int(s.Group) != f.Partition+1 || int(s.Partitions) > m.Partitions:
 		// The header holds the cluster's initial partition count, which may be lower than the
@@ -137,7 +137,7 @@ func checkMeta(path string, s *snapshot.Meta, m *Manifest, f *File) error {
 		return fmt.Errorf("%s is %w: it contains partition %d of %d, not %d of %d",
 			path, ErrDamaged, int(s.Group)-1, s.Partitions, f.Partition, m.Partitions)
 	case s.Index != f.Index || s.Entries != f.Entries:
-		return fmt.Errorf("%s is %w: it contains %d entries at index %d, the manifest says %d at %d",
+		return fmt.Errorf("%s is %w: it contains %d entries at index %d, but the manifest says %d at %d",
 			path, ErrDamaged, s.Entries, s.Index, f.Entries, f.Index)
 	}
 	return nil

@@ -23,18 +23,19 @@ func TestSVG_KeepsEachPointWithinItsPanel(t *testing.T) {
 				} `xml:"path"`
 			}
 			if err := xml.Unmarshal([]byte(c.SVG()), &parsed); err != nil {
-				t.Fatalf("%s, log %v: %v", name, log, err)
+				t.Fatalf("%s, log scale %v: SVG() is not valid XML: %v", name, log, err)
 			}
 			dots := strings.FieldsFunc(parsed.Paths[len(parsed.Paths)-1].D, func(r rune) bool { return r == 'M' || r == 'L' })
 			if len(dots) != len(points) {
-				t.Fatalf("%s, log %v: %q", name, log, dots)
+				t.Fatalf("%s, log scale %v: the line has the points %q, want %d points",
+					name, log, dots, len(points))
 			}
 			for _, dot := range dots {
 				var d Point
 				fmt.Sscan(dot, &d.X, &d.Y) // on error, d fails the check below
 				inside := d.X >= left && d.X <= right && d.Y >= titleHeight && d.Y <= titleHeight+panelHeight
 				if !inside {
-					t.Errorf("%s, log %v: a dot at %v", name, log, d)
+					t.Errorf("%s, log scale %v: a point is drawn at %v, want it inside the panel", name, log, d)
 				}
 			}
 		}

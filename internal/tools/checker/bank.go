@@ -57,7 +57,7 @@ func (w *Transactions) audit(s State) error {
 	for number, want := range balances {
 		got, exists := s[w.account(number)]
 		if (exists || want != 0) && !slices.Equal(got, []string{strconv.Itoa(want)}) {
-			return fmt.Errorf("%s has %v, and its transfers give %d", w.account(number), got, want)
+			return fmt.Errorf("%s has the balance %v, but its transfers add up to %d", w.account(number), got, want)
 		}
 	}
 	return nil

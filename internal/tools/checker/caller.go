@@ -119,7 +119,7 @@ func (c *Caller) run(ctx context.Context, f *form, steps []step) error {
 	}
 	replies, err := f.send(c, ctx, steps)
 	if err == nil && len(replies) != len(steps) {
-		err = fmt.Errorf("%w: %d commands have the reply %v", client.ErrUnknownOutcome, len(steps), replies)
+		err = fmt.Errorf("%w: %d commands received the reply %v", client.ErrUnknownOutcome, len(steps), replies)
 	}
 	t.Return = int64(c.w.opts.Now())
 	t.Outcome = outcomeOf(err)

@@ -29,6 +29,6 @@ func TestLongestSilence_IsBetweenRepliesThatWereOK(t *testing.T) {
 		t.Errorf("longest() = %v, want the 7 s between the first and the fourth reply", got)
 	}
 	if got, want := c.tick(), (Tick{Elapsed: now, Counts: Counts{OK: 2, Failed: 1, Unknown: 1}, Silent: 2 * time.Second}); got != want {
-		t.Errorf("%+v, want %+v", got, want)
+		t.Errorf("tick() = %+v, want %+v", got, want)
 	}
 }

@@ -195,7 +195,7 @@ func (c *Caller) recordBranches(t listappend.Txn, steps []step) {
 		branch := t
 		if t.Outcome == history.OK && s.Length == 0 {
 			branch.Outcome = history.Failed
-			branch.Error = "the script has taken the other branch"
+			branch.Error = "the script took the other branch"
 		}
 		c.w.record(branch, []step{s})
 	}

@@ -95,7 +95,7 @@ func goValue(v *resp.Value) (any, error) {
 	case v.Null:
 		return nil, nil
 	case v.Kind == '-':
-		return nil, fmt.Errorf("one of the commands has failed: %w", v.Err())
+		return nil, fmt.Errorf("one of the commands failed: %w", v.Err())
 	case v.Kind == ':':
 		return v.N, nil
 	case v.Kind != '*':

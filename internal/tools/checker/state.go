@@ -56,7 +56,7 @@ func Restored(ctx context.Context, past *undo.Past, target undo.Target) (State, 
 func (s State) Add(e backup.Entry) error {
 	key := string(e.Key)
 	if _, twice := s[key]; twice {
-		return fmt.Errorf("the state has %q twice", key)
+		return fmt.Errorf("the state contains %q twice", key)
 	}
 	if !e.Typed {
 		s[key] = strings.Split(string(e.Value), ",")
@@ -64,7 +64,7 @@ func (s State) Add(e backup.Entry) error {
 	}
 	v, err := rdb.Restore(e.Value)
 	if err != nil {
-		return fmt.Errorf("the value of %q: %w", key, err)
+		return fmt.Errorf("decode the value of %q: %w", key, err)
 	}
 	elements := make([]string, len(v.Elements))
 	for i := range elements {

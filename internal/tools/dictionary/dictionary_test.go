@@ -39,7 +39,7 @@ func TestTrain_UsesOnlyRunsThatEnoughValuesShare(t *testing.T) {
 	}
 	for _, rare := range []string{"SECRET", "REPEATED", "margaret.hamilton@"} {
 		if bytes.Contains(content, []byte(rare)) {
-			t.Errorf("train() = %q, want it without %q", content, rare)
+			t.Errorf("train() = %q, want it not to contain %q", content, rare)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 			t.Fatal(err)
 		}
 		if actual := table.Stats().Data; math.Abs(float64(predicted)/float64(actual)-1) > 0.05 {
-			t.Errorf("predicted %d bytes, but the data needs %d; the report is %+v", predicted, actual, r)
+			t.Errorf("predicted %d bytes, want within 5 percent of the actual %d; report: %+v", predicted, actual, r)
 		}
 	}
 }

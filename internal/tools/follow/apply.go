@@ -114,7 +114,7 @@ func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, e
 	// or expired.
 	repeatable = known && !r.inexact && !r.is("sort")
 	if f.o.Slots != nil && slices.ContainsFunc(places, f.foreign) {
-		f.tellOnce(r, "%s has written keys of another node's slots, which no client can read: they are ignored")
+		f.tellOnce(r, "%s wrote keys in another node's slots; they are ignored, because no client can read them")
 		places = slices.DeleteFunc(places, f.foreign)
 		repeatable = false
 	}
@@ -166,9 +166,9 @@ func (f *Follower) askPlaces(r *request) (places []databaseKey, err error) {
 	}
 	switch {
 	case len(places) > 0:
-		f.tellOnce(r, "VegaDB does not know %s: its keys are copied instead")
+		f.tellOnce(r, "VegaDB does not support %s, so its keys are copied instead")
 	case !r.changesNoData():
-		f.omitOther("the command %s: VegaDB does not know it, and the old server names no keys for it", r.name())
+		f.omitOther("the command %s: VegaDB does not support it, and the old server reports no keys for it", r.name())
 	}
 	return places, nil
 }
@@ -264,7 +264,7 @@ func (f *Follower) loadValue(v *restored) {
 		err = f.o.Load.Store(f.ctx, []loader.Record{record}, func(_ int, err error) { refusal = err })
 	}
 	if err != nil {
-		f.o.Tell("key %.100q is not stored yet: %v", v.key, err)
+		f.o.Tell("key %.100q could not be stored yet: %v", v.key, err)
 		f.restoreAgain(v.databaseKey)
 		return
 	}

@@ -128,7 +128,7 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 		args, n, err := c.parser.Next(c.block, c.slab)
 		switch {
 		case err != nil:
-			return r, false, cannotFollow(fmt.Errorf("its commands at offset %d: %w", c.offset, err))
+			return r, false, cannotFollow(fmt.Errorf("parse its commands at offset %d: %w", c.offset, err))
 		case n == 0:
 			if ok, err := c.receive(wait); !ok || err != nil {
 				return r, false, err
@@ -149,7 +149,7 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 			db := databaseNumber(r.args[1])
 			if db < 0 {
 				return r, false, fatalError{fmt.Errorf(
-					"the old server has keys in database %s, and VegaDB has the databases 0 to %d",
+					"the old server has keys in database %s, but VegaDB supports only databases 0 to %d",
 					r.args[1], database.Count-1)}
 			}
 			c.database = db

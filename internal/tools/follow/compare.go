@@ -193,7 +193,7 @@ func (c *comparison) choose(db int) error {
 	}
 	for _, conn := range append([]*redis.Conn{c.vega}, c.old...) {
 		if _, err := conn.Do("SELECT", strconv.Itoa(db)); err != nil {
-			return fmt.Errorf("database %d has keys on one side: %w", db, err)
+			return fmt.Errorf("select database %d, which has keys on one side: %w", db, err)
 		}
 	}
 	c.database = db
@@ -213,7 +213,7 @@ func databases(info []byte) (sizes [database.Count]int64, total int64, further [
 			sizes[db] = keys
 			total += keys
 		case keys > 0:
-			further = append(further, omissionf("database %d has %d keys, and VegaDB has the databases 0 to %d",
+			further = append(further, omissionf("database %d has %d keys, but VegaDB supports only databases 0 to %d",
 				db, keys, database.Count-1))
 		}
 	}
@@ -349,7 +349,7 @@ func (c *comparison) differs(old, vega []resp.Value, within time.Duration) strin
 	}
 	const margin = 100 // in ms; allows for clock skew
 	if apart := old[1].N - vega[1].N; max(apart, -apart) > margin+within.Milliseconds() {
-		return fmt.Sprintf("its time to live is %d ms, and %d ms in VegaDB", old[1].N, vega[1].N)
+		return fmt.Sprintf("its time to live is %d ms, but %d ms in VegaDB", old[1].N, vega[1].N)
 	}
 	if string(old[0].Bulk) == string(vega[0].Bulk) {
 		return ""
@@ -366,7 +366,7 @@ func (c *comparison) differs(old, vega []resp.Value, within time.Duration) strin
 	case err != nil:
 		return err.Error()
 	case a.Type != b.Type:
-		return "it has another type"
+		return "its type is different"
 	case !types.Table().Equal(a, b):
 		return "its value is different"
 	}

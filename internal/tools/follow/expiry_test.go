@@ -45,12 +45,12 @@ func TestExpiry_ReturnsTheDeadlineOfEachCommand(t *testing.T) {
 		}
 		places, _ := placesOf(r)
 		if got := e.note(r, places); got != step.before {
-			t.Errorf("%s: %d, not %d", step.command, got, step.before)
+			t.Errorf("%s: deadline = %d, want %d", step.command, got, step.before)
 		}
 	}
 	e.flush(0)
 	e.swap(3, 4)
 	if at := e.get(databaseKey{4, "c"}); at != 2000 {
-		t.Errorf("the copy in another database expires at %d", at)
+		t.Errorf("after swapping databases 3 and 4, the copied key expires at %d, want 2000", at)
 	}
 }

@@ -52,7 +52,8 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 		// The address came from the replica and may resolve to a different server from here, so
 		// verify the replication ID.
 		if err == nil && replicationID != "" && replicationID != field("master_replid") {
-			err = fmt.Errorf("%s is a replica, but %s has other data: nothing was changed; follow the primary",
+			err = fmt.Errorf("%s is a replica, but %s holds different data: nothing was changed; follow "+
+				"the primary instead",
 				followed,
 				s.Address)
 		}
@@ -114,7 +115,7 @@ func (f *Fence) set(name, value string) error {
 func (f *Fence) lift() error {
 	for _, setting := range f.Undo {
 		if _, err := f.conn.Do("CONFIG", "SET", setting[0], setting[1]); err != nil {
-			return fmt.Errorf("%s may refuse writes now: send it CONFIG SET %s %s: %w",
+			return fmt.Errorf("%s may now be rejecting writes: send it CONFIG SET %s %s: %w",
 				f.Address, setting[0], setting[1], err)
 		}
 	}

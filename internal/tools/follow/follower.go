@@ -33,10 +33,10 @@ type Options struct {
 }
 
 // ErrSwitched is returned by Run after a switch-over (see [Switch]).
-var ErrSwitched = errors.New("the switch-over has ended following")
+var ErrSwitched = errors.New("following has stopped because of the switch-over")
 
 // errFullResync closes the replication link because VegaDB needs a new full copy.
-var errFullResync = errors.New("VegaDB needs a new copy of everything")
+var errFullResync = errors.New("VegaDB needs a new full copy")
 
 // A Follower replicates one source server into VegaDB. Use [New] to create one.
 type Follower struct {
@@ -137,8 +137,8 @@ func sourceError(err error) error {
 }
 
 func cannotFollow(err error) error {
-	return fatalError{fmt.Errorf("the old server cannot be followed: %w; "+
-		"docs/migrate.md says what follow needs, and how to load a snapshot instead", err)}
+	return fatalError{fmt.Errorf("the old server cannot be followed: %w; see docs/migrate.md for the "+
+		"requirements, and for how to load a snapshot instead", err)}
 }
 
 // follow runs one replication link until it fails, starting with either a full copy or a partial
@@ -158,7 +158,8 @@ func (f *Follower) follow() error {
 	var rest []byte
 	if link.Full {
 		if f.id != "" {
-			f.o.Tell("the old server no longer has all writes since the interruption: copying everything again")
+			f.o.Tell("the old server no longer has all the writes made since the interruption: copying " +
+				"everything again")
 		}
 		f.id = "" // never resume from an unfinished copy
 		f.offset = link.Offset
@@ -247,7 +248,7 @@ func (f *Follower) maintain() error {
 			return sourceError(err)
 		}
 		if err != nil {
-			f.o.Tell("reading keys of the old server: %v", err)
+			f.o.Tell("reading keys from the old server: %v", err)
 			f.pause = time.Now().Add(time.Second)
 		}
 	}
@@ -263,7 +264,7 @@ func (f *Follower) reopenIfEnded() error {
 		return nil
 	}
 	old.close()
-	f.o.Tell("the connection to VegaDB has ended: %v", old.err)
+	f.o.Tell("the connection to VegaDB was lost: %v", old.err)
 	var pause backoff.Pause
 	for {
 		t, err := openTarget(f.ctx, &f.o.Target, &f.status.applied)

@@ -56,7 +56,7 @@ func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
 		if err := m.follow(ctx, shards); !errors.Is(err, errMoved) {
 			return err
 		}
-		m.Tell("%v: the affected primaries are copied again", errMoved)
+		m.Tell("%v: the affected primaries will be copied again", errMoved)
 		if _, err := Started(ctx, shards, m.Target); errors.As(err, new(fatalError)) {
 			return nil // a switch-over has already happened
 		}

@@ -108,7 +108,7 @@ func (o *omissions) lines(limit int) string {
 	}
 	slices.Sort(lines)
 	if rest := len(o.keys) + len(o.others) - len(lines); rest > 0 {
-		reason := fmt.Sprintf("%d more, which follow has printed", rest)
+		reason := fmt.Sprintf("%d more, which are listed in the output of follow", rest)
 		lines = append(lines, "\n"+fmt.Sprintf(omissionFormat, noKey, "", reason))
 	}
 	o.text = strings.Join(lines, "")

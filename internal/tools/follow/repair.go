@@ -151,7 +151,7 @@ func (r *repairs) fetch(ctx context.Context) error {
 		r.relative = true // the source is older than Redis 7
 		return nil
 	default:
-		return fmt.Errorf("the old server refuses to read key %.100q: %w", batch[0].key, err)
+		return fmt.Errorf("the old server rejected a read of key %.100q: %w", batch[0].key, err)
 	}
 	for i, v := range values {
 		v.databaseKey = batch[i]
@@ -199,7 +199,7 @@ func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err 
 	}
 	answer := replies[n+2]
 	if len(answer.Elements) != n+1 {
-		return nil, 0, fmt.Errorf("the old server answered EXEC with %s", answer.Describe())
+		return nil, 0, fmt.Errorf("the old server replied to EXEC with %s", answer.Describe())
 	}
 	if offset, err = offsetIn(answer.Elements[n].Bulk); err != nil {
 		return nil, 0, err
@@ -226,7 +226,7 @@ func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err 
 func offsetIn(info []byte) (int64, error) {
 	digits := infoField(info, "master_repl_offset")
 	if digits == "" {
-		return 0, errors.New("INFO replication of the old server has no master_repl_offset")
+		return 0, errors.New("the old server's INFO replication does not include master_repl_offset")
 	}
 	return strconv.ParseInt(digits, 10, 64)
 }

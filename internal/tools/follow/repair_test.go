@@ -70,7 +70,7 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	f.target.flush()
 	for _, when := range []string{"before the reply", "after the reply"} {
 		if err := f.saveState(); err != nil || f.saved != 0 {
-			t.Errorf("%s: the state has offset %d, %v", when, f.saved, err)
+			t.Errorf("%s: saved offset = %d, error = %v, want 0 and no error", when, f.saved, err)
 		}
 		if when == "before the reply" {
 			close(answer)
@@ -78,6 +78,7 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 		}
 	}
 	if err := f.handleFailures(); err != nil || len(f.repairs.wanted) != 1 {
-		t.Errorf("%d keys are fetched again, %v", len(f.repairs.wanted), err)
+		t.Errorf("after handleFailures(), %d keys are queued for refetching, error = %v, want 1 and no error",
+			len(f.repairs.wanted), err)
 	}
 }

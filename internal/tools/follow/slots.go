@@ -54,7 +54,7 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 	slices.SortFunc(answer.Elements, func(a, b resp.Value) int { return cmp.Compare(a.Elements[0].N, b.Elements[0].N) })
 	for _, e := range answer.Elements {
 		if len(e.Elements) < 3 || len(e.Elements[2].Elements) < 2 {
-			return nil, fmt.Errorf("CLUSTER SLOTS of %s has an entry without a node", s.Address)
+			return nil, fmt.Errorf("CLUSTER SLOTS on %s returned an entry without a node", s.Address)
 		}
 		primary := e.Elements[2].Elements
 		one := Shard{Server: s}
@@ -72,7 +72,7 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 		shards[i].Slots = append(shards[i].Slots, slots)
 	}
 	if len(shards) == 0 {
-		return nil, fmt.Errorf("the cluster of %s has no slots", s.Address)
+		return nil, fmt.Errorf("the cluster of %s has no slots assigned", s.Address)
 	}
 	return shards, nil
 }

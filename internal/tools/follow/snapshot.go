@@ -56,7 +56,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 		missing := make([]byte, max(n-len(rest), 0))
 		_, err := io.ReadFull(body, missing)
 		if rest = append(rest, missing...); err != nil || string(rest[:n]) != link.Mark {
-			return nil, errors.Join(errors.New("the end of the snapshot is damaged"), err)
+			return nil, errors.Join(errors.New("the end of the snapshot is corrupt"), err)
 		}
 		rest = rest[n:]
 	}
@@ -67,7 +67,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	f.saved = link.Offset
 	f.state = f.stateText(link.Offset, 0)
 	f.createState()
-	f.o.Tell("the snapshot is copied; now each write is repeated")
+	f.o.Tell("the snapshot is copied; now replaying each write")
 	return rest, nil
 }
 
@@ -113,8 +113,8 @@ func (f *Follower) awaitCapacity() error {
 }
 
 func errHasKeys(n int64) error {
-	return fatalError{fmt.Errorf("VegaDB already has %d keys, and following needs an empty one: --replace "+
-		"deletes them", n)}
+	return fatalError{fmt.Errorf("VegaDB already has %d keys, but must be empty to follow a server: use "+
+		"--replace to delete them", n)}
 }
 
 // deleteSlots deletes the keys in this source's slots from one database, or from all of them if db

@@ -38,13 +38,13 @@ func TestSpool_KeepsTheOrder(t *testing.T) {
 		}
 		for i, b := range buf[:n] {
 			if b != byte((got+i)%251) {
-				t.Fatalf("byte %d is wrong", got+i)
+				t.Fatalf("byte %d = %d, want %d", got+i, b, (got+i)%251)
 			}
 		}
 		got += n
 	}
 	if n := int64(s.size) + s.at - s.read; n != 0 {
-		t.Errorf("%d bytes are left", n)
+		t.Errorf("after reading everything, the spool still holds %d bytes, want 0", n)
 	}
 }
 

@@ -58,12 +58,12 @@ func (f *Follower) stateText(offset int64, db int) string {
 func parseState(text string) (s savedState, err error) {
 	lines := strings.Split(text, "\n")
 	if n, _ := fmt.Sscanf(lines[0], "%s %d %d %s", &s.id, &s.offset, &s.db, &s.slots); n < 3 {
-		return s, fmt.Errorf("the state is %.80q", text)
+		return s, fmt.Errorf("invalid follower state %.80q", text)
 	}
 	for _, line := range lines[1:] {
 		o, err := parseOmission(line)
 		if err != nil {
-			return s, fmt.Errorf("the state has the line %.80q: %w", line, err)
+			return s, fmt.Errorf("invalid line %.80q in the follower state: %w", line, err)
 		}
 		s.omitted = append(s.omitted, o)
 	}
@@ -157,8 +157,8 @@ func (f *Follower) readState() error {
 }
 
 func errReplaced(source *redis.Server) error {
-	return fatalError{fmt.Errorf("VegaDB has replaced %s in a switch-over: to copy the old server once "+
-		"more, delete the key %s",
+	return fatalError{fmt.Errorf("VegaDB has replaced %s in a switch-over: to copy the old server again, "+
+		"delete the key %s",
 		source.Address, StateKey(source))}
 }
 
@@ -231,7 +231,7 @@ func (f *Follower) whyReplaced() error {
 	case err != nil:
 		return err
 	case v.Null:
-		f.o.Tell("VegaDB has lost its data, or somebody has deleted the key %s", StateKey(&f.o.Source))
+		f.o.Tell("VegaDB has lost its data, or someone has deleted the key %s", StateKey(&f.o.Source))
 		return errFullResync
 	case string(v.Bulk) == switched:
 		return ErrSwitched

@@ -34,7 +34,7 @@ var (
 	ErrMissing = errors.New("VegaDB does not have all data")
 	// ErrNoFence is returned if the switch-over was aborted because a source server would have kept
 	// accepting writes.
-	ErrNoFence = errors.New("the old server cannot be told to refuse writes")
+	ErrNoFence = errors.New("the old server cannot be configured to reject writes")
 )
 
 // switchOver holds the state of one call to Switch.
@@ -121,8 +121,8 @@ func (s *switchOver) run(ctx context.Context) error {
 	}
 	for i := range s.shards {
 		if _, err := s.vega.Do("SET", StateKey(&s.shards[i].Server), switched); err != nil {
-			return fmt.Errorf("the old server refuses writes now, but follow may still run: end it before you "+
-				"use VegaDB: %w", err)
+			return fmt.Errorf("the old server now rejects writes, but follow may still be running: stop it "+
+				"before you use VegaDB: %w", err)
 		}
 	}
 	return nil
@@ -134,7 +134,7 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	for _, fence := range s.Fences {
 		_, err := fence.conn.Do("CLIENT", "PAUSE", strconv.FormatInt(s.Pause.Milliseconds(), 10), "WRITE")
 		if err != nil {
-			return fmt.Errorf("pause the writes of %s: %w", fence.Address, err)
+			return fmt.Errorf("pause writes on %s: %w", fence.Address, err)
 		}
 	}
 	if err := s.check(ctx); err != nil {
@@ -166,7 +166,7 @@ func (s *switchOver) check(ctx context.Context) error {
 		s.Missing = append(s.Missing, omitted...)
 		if fence.writable != "" {
 			s.Missing = append(s.Missing,
-				omissionf("the replica %s accepts writes of its own, which it does not pass on", fence.writable))
+				omissionf("the replica %s accepts writes of its own, which it does not replicate", fence.writable))
 		}
 	}
 	if err := checkSlotsStable(ctx, s.shards); err != nil {
@@ -192,15 +192,15 @@ func (s *switchOver) state(shard int) (state savedState, err error) {
 	case err != nil:
 		return state, err
 	case v.Null:
-		return state, fmt.Errorf("VegaDB does not follow %s: start vega-client follow with the same address, "+
-			"and wait until it has copied everything", server.Address)
+		return state, fmt.Errorf("VegaDB is not following %s: start vega-client follow with the same "+
+			"address, and wait until it has copied everything", server.Address)
 	case string(v.Bulk) == switched:
 		return state, fmt.Errorf("VegaDB has already replaced %s", server.Address)
 	}
 	state, err = parseState(string(v.Bulk))
 	if err == nil && !state.continues(s.shards[shard].Slots) {
-		err = fmt.Errorf("%s must be copied again, so nothing was changed: wait until vega-client follow has "+
-			"done that", server.Address)
+		err = fmt.Errorf("%s must be copied again, so nothing was changed: wait until vega-client follow "+
+			"has finished copying it", server.Address)
 	}
 	return state, err
 }
@@ -229,8 +229,8 @@ func (s *switchOver) caughtUp(shard int) ([]Omission, error) {
 			return state.omitted, nil
 		case time.Now().After(s.deadline):
 			return nil, fmt.Errorf(
-				"VegaDB is still %d bytes behind %s, so nothing was changed: does vega-client follow run, "+
-					"and what does it print? Try again, with a longer --pause if necessary",
+				"VegaDB is still %d bytes behind %s, so nothing was changed: check that vega-client follow "+
+					"is running and look at its output, then try again, with a longer --pause if necessary",
 				offset-state.offset, primary.Address)
 		}
 		time.Sleep(5 * time.Millisecond)

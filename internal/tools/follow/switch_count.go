@@ -16,7 +16,7 @@ import (
 func (s *switchOver) countKeys() error {
 	stats, _ := s.vega.Do("INFO", "stats") // optional; the count works without it
 	if n := infoField(stats.Bulk, "evicted_keys"); n != "" && n != "0" {
-		s.Missing = append(s.Missing, omissionf("VegaDB has evicted %s keys since its start: raise memory-limit", n))
+		s.Missing = append(s.Missing, omissionf("VegaDB has evicted %s keys since it started: raise memory-limit", n))
 	}
 	var lasting [database.Count]int64
 	for _, primary := range s.Fences {
@@ -45,8 +45,8 @@ func (s *switchOver) countKeys() error {
 		}
 		if have < want {
 			s.Missing = append(s.Missing,
-				omissionf("database %d has %d keys in VegaDB, and at least %d in the old server: "+
-					"--verify --sample 0 names the missing ones", db, have, want))
+				omissionf("database %d has %d keys in VegaDB, but at least %d in the old server: use "+
+					"--verify --sample 0 to list the missing keys", db, have, want))
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ const (
 	clockMarginMs = 50 // uncertainty in our estimate of VegaDB's clock
 )
 
-var errLost = errors.New("the connection to VegaDB has ended before the reply")
+var errLost = errors.New("the connection to VegaDB was lost before the reply arrived")
 
 func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*target, error) {
 	conn, err := s.Dial(ctx)
@@ -76,7 +76,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	now, err := conn.Do("TIME")
 	if err != nil || len(now.Elements) != 2 {
 		_ = conn.Close() // the earlier error is more useful
-		return nil, errors.Join(errors.New("VegaDB does not answer TIME"), err)
+		return nil, errors.Join(errors.New("VegaDB did not reply to TIME"), err)
 	}
 	seconds, _ := strconv.ParseInt(string(now.Elements[0].Bulk), 10, 64)
 	micros, _ := strconv.ParseInt(string(now.Elements[1].Bulk), 10, 64)
@@ -151,7 +151,7 @@ func (t *target) receive() {
 	}
 }
 
-var errSuspect = errors.New("an earlier command on one of its keys has failed")
+var errSuspect = errors.New("an earlier command on one of its keys failed")
 
 // record adds a request to failed if it returned an error, or if it may have propagated a stale
 // value from one of its keys to another.

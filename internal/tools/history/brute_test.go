@@ -123,11 +123,11 @@ func TestCheck_SearchAgreesWithTryingEveryOrder(t *testing.T) {
 				}
 				verdicts[want]++
 				if got := search(h, State{}, Options{}.withDefaults()); got != want {
-					t.Fatalf("the search says %s, trying every order says %s:\n%s", got, want, Problem{Ops: h})
+					t.Fatalf("search() = %s, but brute force gives %s:\n%s", got, want, Problem{Ops: h})
 				}
 			})
 			if verdicts[Legal] == 0 || verdicts[Illegal] == 0 {
-				t.Errorf("the verdicts are %v, want enough legal and illegal histories", verdicts)
+				t.Errorf("verdict counts = %v, want both legal and illegal histories", verdicts)
 			}
 		})
 	}
@@ -161,20 +161,22 @@ func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
 		}
 		start, small := minimise(h, Options{}.withDefaults())
 		if brute(small, start) {
-			t.Fatalf("the minimised history is legal:\n%s\nof\n%s", Problem{Start: start, Ops: small}, Problem{Ops: h})
+			t.Fatalf("minimize() returned a legal history:\n%s\nfor the illegal history\n%s",
+				Problem{Start: start, Ops: small}, Problem{Ops: h})
 		}
 		if len(small) < len(h) {
 			smaller++
 		}
 	})
 	if smaller == 0 {
-		t.Error("minimise never removed an operation")
+		t.Error("minimize() never removed an operation, want at least one shorter history")
 	}
 }
 
 // mustStayLegal fails the test if h is legal but its shrunken form, rest, is not.
 func mustStay(t *rapid.T, legal bool, h, rest History, start State) {
 	if legal && !brute(rest, start) {
-		t.Fatalf("a legal history\n%s\nhas become illegal:\n%s", Problem{Ops: h}, Problem{Promise: promiseLinearizable, Start: start, Ops: rest})
+		t.Fatalf("shrinking a legal history\n%s\nmade it illegal:\n%s",
+			Problem{Ops: h}, Problem{Promise: promiseLinearizable, Start: start, Ops: rest})
 	}
 }

@@ -110,7 +110,7 @@ func judgeKey(key string, h History, o Options) judged {
 	if j.verdict == Illegal {
 		j.problems = append(j.problems, Problem{
 			Promise: promiseLinearizable, Key: key, Ops: h,
-			Text: "no order of these operations, each between its call and its reply, explains all the replies",
+			Text: "no ordering of these operations is consistent with both their timing and their replies",
 		})
 	}
 	return j

@@ -78,43 +78,43 @@ func brokenIn(h History) string {
 
 // legalHistories lists histories that look suspicious but do not violate any promise.
 var legalHistories = map[string]History{
-	"a lost reply and an effect later on": {
+	"write with a lost reply takes effect later": {
 		at(0, 0, lost(put("a", 0))),
 		at(1, 2, gone()),
 		at(3, 4, got("a", 5)),
 	},
-	"a lost reply and no effect ever": {
+	"write with a lost reply never takes effect": {
 		at(0, 0, lost(put("a", 0))),
 		at(1, 2, gone()),
 		at(3, 4, gone()),
 	},
-	"a lost delete explains that there is nothing": {
+	"delete with a lost reply explains a missing entry": {
 		at(0, 1, put("a", 1)),
 		at(2, 2, lost(deleted(0))),
 		at(3, 4, gone()),
 	},
-	"reads overlapping a write may see either": {
+	"reads that overlap a write may see either value": {
 		at(0, 1, put("a", 1)),
 		at(2, 9, put("b", 2)),
 		at(3, 4, by(1, got("a", 1))),
 		at(5, 6, by(1, got("b", 2))),
 	},
-	"an increment of unknown outcome may count": {
+	"increment with an unknown outcome may count": {
 		at(0, 1, plus(1, 1)),
 		at(0, 0, lost(plus(0, 0))),
 		at(4, 5, got("2", 2)),
 	},
-	"a session does not see another's write": {
+	"session read misses another client's write": {
 		at(0, 1, put("a", 1)),
 		at(2, 3, put("b", 2)),
 		at(4, 5, by(1, level(Session, got("a", 1)))),
 	},
-	"a bounded read is just not too old": {
+	"bounded read is just within its limit": {
 		at(0, 1, put("a", 1)),
 		at(2, 3, put("b", 2)),
 		at(12, 15, by(1, level(Bounded, got("a", 1)))),
 	},
-	"a local read may be as old as it likes": {
+	"local read may be arbitrarily stale": {
 		at(0, 1, put("a", 1)),
 		at(2, 3, put("b", 2)),
 		at(500, 501, by(1, level(Local, got("a", 1)))),
@@ -126,7 +126,7 @@ var illegalHistories = map[string]struct {
 	breaks  []string
 	history History
 }{
-	"an effect that is undone": {
+	"observed write disappears": {
 		breaks: []string{promiseLinearizable},
 		history: History{
 			at(0, 0, lost(put("a", 0))),
@@ -134,41 +134,41 @@ var illegalHistories = map[string]struct {
 			at(3, 4, gone()),
 		},
 	},
-	"a value from nowhere": {
+	"read of a value that was never written": {
 		breaks: []string{promiseSource, promiseLinearizable},
 		history: History{
 			at(0, 1, got("x", 1)),
 		},
 	},
-	"a value from the future": {
+	"read of a value that is written later": {
 		breaks: []string{promiseSource},
 		history: History{
 			at(0, 1, level(Local, got("a", 1))),
 			at(2, 3, put("a", 1)),
 		},
 	},
-	"the value of a refused write": {
+	"read of a rejected write": {
 		breaks: []string{promiseSource},
 		history: History{
 			at(0, 1, refused(put("a", 0))),
 			at(2, 3, level(Local, got("a", 1))),
 		},
 	},
-	"a value under another's version": {
+	"value read with the wrong version": {
 		breaks: []string{promiseSource},
 		history: History{
 			at(0, 1, put("a", 1)),
 			at(2, 3, level(Local, got("a", 2))),
 		},
 	},
-	"one version for two writes": {
+	"two writes with the same version": {
 		breaks: []string{promiseUnique, promiseLinearizable},
 		history: History{
 			at(0, 3, put("a", 1)),
 			at(0, 3, by(1, put("b", 1))),
 		},
 	},
-	"a version that goes back": {
+	"version decreases": {
 		breaks: []string{promiseForward, promiseLinearizable},
 		history: History{
 			at(0, 1, put("a", 1)),
@@ -177,14 +177,14 @@ var illegalHistories = map[string]struct {
 			at(6, 7, got("b", 2)),
 		},
 	},
-	"an acknowledged write missing at the end": {
+	"acknowledged write is missing at the end": {
 		breaks: []string{promiseKept, promiseLinearizable},
 		history: History{
 			at(0, 1, put("a", 1)),
 			at(2, 3, gone()),
 		},
 	},
-	"an increment too many": {
+	"counter is too high": {
 		breaks: []string{promiseCounter, promiseLinearizable},
 		history: History{
 			at(0, 1, plus(1, 1)),
@@ -192,7 +192,7 @@ var illegalHistories = map[string]struct {
 			at(4, 5, got("3", 2)),
 		},
 	},
-	"an increment too few": {
+	"counter is too low": {
 		breaks: []string{promiseCounter, promiseLinearizable},
 		history: History{
 			at(0, 1, plus(1, 1)),
@@ -200,7 +200,7 @@ var illegalHistories = map[string]struct {
 			at(4, 5, got("1", 2)),
 		},
 	},
-	"a session does not see its own write": {
+	"session misses its own write": {
 		breaks: []string{promiseSession},
 		history: History{
 			at(0, 1, put("a", 1)),
@@ -208,7 +208,7 @@ var illegalHistories = map[string]struct {
 			at(4, 5, level(Session, got("a", 1))),
 		},
 	},
-	"a session goes back": {
+	"session reads an older version than before": {
 		breaks: []string{promiseSession},
 		history: History{
 			at(0, 1, put("a", 1)),
@@ -217,14 +217,14 @@ var illegalHistories = map[string]struct {
 			at(6, 7, by(1, level(Session, got("a", 1)))),
 		},
 	},
-	"a session sees its entry gone without a delete": {
+	"session finds no entry although nothing was deleted": {
 		breaks: []string{promiseSession},
 		history: History{
 			at(0, 1, put("a", 1)),
 			at(2, 3, level(Session, gone())),
 		},
 	},
-	"a bounded read is too old": {
+	"bounded read is too stale": {
 		breaks: []string{promiseBounded},
 		history: History{
 			at(0, 1, put("a", 1)),
@@ -232,7 +232,7 @@ var illegalHistories = map[string]struct {
 			at(14, 15, by(1, level(Bounded, got("a", 1)))),
 		},
 	},
-	"a lease read may not be old": {
+	"lease read is stale": {
 		breaks: []string{promiseForward, promiseLinearizable},
 		history: History{
 			at(0, 1, put("a", 1)),
@@ -252,7 +252,7 @@ func TestCheck_ReportsEachBrokenPromiseSeparately(t *testing.T) {
 		reported := brokenIn(test.history)
 		for _, promise := range test.breaks {
 			if !strings.Contains(reported, promise) {
-				t.Errorf("%s: Check() reported %q, want also %q", name, reported, promise)
+				t.Errorf("%s: Check() reported %q, want it to include %q", name, reported, promise)
 			}
 		}
 	}
@@ -262,18 +262,18 @@ func TestCheck_AbandonedSearchIsUnknownAndNeverLegal(t *testing.T) {
 	s := newSimulation(1, "")
 	h := s.run()
 	for name, o := range map[string]Options{
-		"for its steps":  {Steps: 5},
-		"for its memory": {Memory: 500},
-		"for its time":   {Timeout: time.Nanosecond},
+		"step limit":   {Steps: 5},
+		"memory limit": {Memory: 500},
+		"time limit":   {Timeout: time.Nanosecond},
 	} {
 		r := Check(h, o)
 		if r.Verdict != Undecided || len(r.Undecided) == 0 {
-			t.Errorf("%s: a search at its limit returned %s, want the verdict unknown", name, r)
+			t.Errorf("%s: Check() = %s, want the verdict unknown", name, r)
 		}
 	}
-	s = newSimulation(1, "read of a refused write")
+	s = newSimulation(1, "read of a rejected write")
 	if r := Check(s.run(), Options{Steps: 5}); r.Verdict != Illegal {
-		t.Errorf("Check() = %s, want the violation that needs no search", r)
+		t.Errorf("Check() with a step limit = %s, want illegal, since this violation is detected without a search", r)
 	}
 }
 
@@ -293,7 +293,7 @@ func TestCheck_SmallestHistoryOfAStaleReadIsAWriteAndTheRead(t *testing.T) {
 
 	start, smallest := minimise(h, Options{}.withDefaults())
 	if len(smallest) != 2 || smallest[0].Kind != Put || smallest[0].Version <= staleVersion {
-		t.Errorf("minimise() = %s, want a newer write and the stale read", Problem{Start: start, Ops: smallest})
+		t.Errorf("minimize() = %s, want a newer write and the stale read", Problem{Start: start, Ops: smallest})
 	}
 }
 
@@ -309,7 +309,7 @@ func TestCheck_ReportCanBeReadByPeopleProgramsAndBrowsers(t *testing.T) {
 			"illegal: 3 operations on 1 keys", promiseLinearizable, `put k = "new"`, "version 2", "client 2: get k",
 		} {
 			if !strings.Contains(report.String(), want) {
-				t.Errorf("%q is missing in\n%s", want, report)
+				t.Errorf("report does not contain %q:\n%s", want, report)
 			}
 		}
 	})
@@ -334,7 +334,7 @@ func TestCheck_ReportCanBeReadByPeopleProgramsAndBrowsers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !strings.Contains(page.String(), "get k") {
-			t.Errorf("the page of %d bytes does not show the stale read", page.Len())
+			t.Errorf("WriteHTML() wrote %d bytes that do not mention the stale read", page.Len())
 		}
 	})
 }

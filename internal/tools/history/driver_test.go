@@ -78,7 +78,7 @@ func TestWorkload_OnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
 	h := rec.History()
 	r := Check(h, Options{})
 	if r.Verdict != Legal || r.Unknown == 0 || r.Keys < 16 {
-		t.Fatal(r)
+		t.Fatalf("Check() = %s, want a legal history with at least 16 keys and some unknown outcomes", r)
 	}
 	counts := map[string]int{}
 	for _, op := range h {
@@ -87,13 +87,13 @@ func TestWorkload_OnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
 			counts["stored by compare-and-put"]++
 		}
 		if op.Kind == Put && len(op.Value) != 40 {
-			t.Fatalf("a value of %d bytes: %s", len(op.Value), op.Value)
+			t.Fatalf("put value is %d bytes long, want 40: %s", len(op.Value), op.Value)
 		}
 	}
 	for _, what := range []string{"get", "getsession", "getbounded", "getlocal", "getlease", "put", "delete", "increment",
 		"compare-and-put", "stored by compare-and-put"} {
 		if counts[what] < 20 {
-			t.Errorf("the history has %q %d times, want at least 20", what, counts[what])
+			t.Errorf("history contains %q %d times, want at least 20", what, counts[what])
 		}
 	}
 }
@@ -110,7 +110,7 @@ func TestWorkload_EndsWithItsContextAndFinishesAllCalls(t *testing.T) {
 		}
 	}
 	if n < 500 || n > 600 || rec.Len() != n {
-		t.Errorf("%d operations", n)
+		t.Errorf("recorded %d operations, want between 500 and 600, and none after Run returns", n)
 	}
 }
 
@@ -142,15 +142,15 @@ func TestWorkload_HistoryIncludesOperationsInFlight(t *testing.T) {
 		t.Errorf("History() = %+v, want an open operation, and one from time 2 to 3", h)
 	}
 	if r := Check(h, Options{}); r.Verdict != Legal {
-		t.Error(r)
+		t.Errorf("Check() = %s, want a legal history", r)
 	}
 	flying.End(Reply{Outcome: OK, Version: 7})
 	if h[0].Outcome != Unknown || rec.History()[0].Outcome != OK {
-		t.Error("a history must not change after it was taken")
+		t.Error("End() must update the recorder, but not a history that was captured earlier")
 	}
 	lost := rec.Begin(Op{Kind: Put, Key: "k", Value: "b"})
 	lost.End(Reply{Outcome: Unknown})
 	if op := rec.History()[2]; op.Return != Open {
-		t.Errorf("an operation with an unknown outcome is %+v, want an open end", op)
+		t.Errorf("operation with an unknown outcome = %+v, want Return == Open", op)
 	}
 }

@@ -19,7 +19,7 @@ func TestCheck_HistoriesOfACorrectStoreAreLegal(t *testing.T) {
 				s := newSimulation(seed, "")
 				set(s)
 				if r := Check(s.run(), Options{}); r.Verdict != Legal {
-					t.Fatalf("seed %d: %s", seed, r)
+					t.Fatalf("seed %d: Check() = %s, want a legal history", seed, r)
 				}
 			}
 		})
@@ -29,7 +29,7 @@ func TestCheck_HistoriesOfACorrectStoreAreLegal(t *testing.T) {
 func TestCheck_EachBugIsCaughtInEveryHistoryThatShowsIt(t *testing.T) {
 	for _, bug := range []string{
 		"stale read", "lost acknowledged write", "early acknowledgement", "double increment", "version used twice",
-		"compare-and-put without the comparison", "read of a write that is then lost", "read of a refused write",
+		"compare-and-put without the comparison", "read of a write that is then lost", "read of a rejected write",
 	} {
 		t.Run(bug, func(t *testing.T) { catch(t, bug, func(*simulation) {}) })
 	}
@@ -41,7 +41,7 @@ func TestCheck_EachBugIsCaughtInEveryHistoryThatShowsIt(t *testing.T) {
 func TestCheck_BugsAreCaughtWithoutVersionsToo(t *testing.T) {
 	for _, bug := range []string{
 		"stale read", "lost acknowledged write", "early acknowledgement", "double increment",
-		"read of a write that is then lost", "read of a refused write",
+		"read of a write that is then lost", "read of a rejected write",
 	} {
 		t.Run(bug, func(t *testing.T) { catch(t, bug, func(s *simulation) { s.silent = true }) })
 	}
@@ -61,10 +61,11 @@ func catch(t *testing.T, bug string, set func(*simulation)) {
 		}
 		showed++
 		if r := Check(h, Options{MinimiseTime: -1}); r.Verdict != Illegal {
-			t.Errorf("seed %d: the bug showed %d times, the verdict is %s", seed, s.shown, r.Verdict)
+			t.Errorf("seed %d: the bug was visible %d times, but the verdict is %s, want illegal",
+				seed, s.shown, r.Verdict)
 		}
 	}
 	if showed < simSeeds*3/4 {
-		t.Errorf("the bug showed for %d of %d seeds only", showed, simSeeds)
+		t.Errorf("the bug was visible for only %d of %d seeds, want at least three quarters", showed, simSeeds)
 	}
 }

@@ -48,7 +48,7 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 		return verdict, nil
 	}
 	p := broken(promiseObject, endOf(h[:reached+1]),
-		"no order explains the replies up to these; one state before the last request is %q", before)
+		"no ordering explains the replies up to this point; one possible state before the last request is %q", before)
 	p.Key = h[0].Key
 	return Illegal, p
 }

@@ -12,14 +12,14 @@ import (
 // These are the names under which the consistency guarantees appear in reports.
 const (
 	promiseLinearizable = "linearizable"
-	promiseObject       = "the requests to an object are linearizable"
-	promiseSource       = "only what was written is read"
+	promiseObject       = "requests to an object are linearizable"
+	promiseSource       = "reads return only values that were written"
 	promiseUnique       = "no two writes have the same version"
-	promiseForward      = "versions never go back"
+	promiseForward      = "versions never decrease"
 	promiseKept         = "no acknowledged write is missing at the end"
 	promiseCounter      = "a counter is the sum of its increments"
-	promiseSession      = "session reads show the earlier operations of their session"
-	promiseBounded      = "bounded reads are not older than requested"
+	promiseSession      = "session reads reflect the session's earlier operations"
+	promiseBounded      = "bounded reads are no staler than requested"
 )
 
 // brokenPromises runs the checks that do not require a search on the history of one key. It returns
@@ -66,11 +66,11 @@ func checkSources(h History, _ Options) *Problem {
 		}
 		from := writers[read.Got]
 		if len(from) == 0 {
-			return broken(promiseSource, []Op{read}, "nobody wrote the value that was read")
+			return broken(promiseSource, []Op{read}, "no client wrote the value that was read")
 		}
 		if !slices.ContainsFunc(from, func(w Op) bool { return couldShow(w, read) }) {
 			return broken(promiseSource, append(slices.Clone(from), read),
-				"the client that wrote this value did so later, or its write failed")
+				"every write of this value failed, started after the read, or has a different version")
 		}
 	}
 	return nil
@@ -138,7 +138,7 @@ func checkForward(h History, _ Options) *Problem {
 		}
 		if v < minVersion || written(op) == minVersion {
 			return broken(promiseForward, []Op{newest, op},
-				"version %d was there before the call, the reply has version %d", minVersion, v)
+				"version %d existed before the call, but the reply has version %d", minVersion, v)
 		}
 	}
 	return nil
@@ -192,7 +192,7 @@ func checkKept(h History, _ Options) *Problem {
 		return broken(promiseKept, []Op{newest, read}, "the entry is missing, but no client deleted it")
 	case read.Version < v:
 		return broken(promiseKept, []Op{newest, read},
-			"version %d was acknowledged, at the end there is version %d", v, read.Version)
+			"version %d was acknowledged, but the final version is %d", v, read.Version)
 	}
 	return nil
 }
@@ -229,12 +229,13 @@ func checkCounter(h History, _ Options) *Problem {
 	if read.Found {
 		var err error
 		if sum, err = strconv.ParseInt(read.Got, 10, 64); err != nil {
-			return broken(promiseCounter, []Op{read}, "the value of the counter is not an integer")
+			return broken(promiseCounter, []Op{read}, "the counter's value is not an integer")
 		}
 	}
 	if sum < low || sum > high {
 		return broken(promiseCounter, []Op{read},
-			"the sum of %d increments, acknowledged or with unknown outcome, is between %d and %d; the counter is %d",
+			"%d increments were acknowledged or have an unknown outcome, so their sum is between %d and "+
+				"%d, but the counter is %d",
 			len(increments), low, high, sum)
 	}
 	return nil
@@ -268,7 +269,7 @@ func notOlder(promise string, h History, known, read Op, minVersion uint64) *Pro
 	case minVersion == 0, mayBeNewEnough(read):
 		return nil
 	case read.Found:
-		return broken(promise, []Op{known, read}, "it must return version %d or later, but returned %d",
+		return broken(promise, []Op{known, read}, "the read must return version %d or later, but returned version %d",
 			minVersion, read.Version)
 	}
 	for _, op := range h {
@@ -280,7 +281,8 @@ func notOlder(promise string, h History, known, read Op, minVersion uint64) *Pro
 		}
 	}
 	return broken(promise, []Op{known, read},
-		"it must return version %d or later, but found no entry, and no client has deleted it since", minVersion)
+		"the read must return version %d or later, but found no entry, and no client has "+
+			"deleted the key since", minVersion)
 }
 
 // checkBounded verifies that each bounded read reflects every write that was acknowledged more than

@@ -55,9 +55,9 @@ func (r Report) String() string {
 // String returns a multiline description of the problem, with its operations in call order.
 func (p Problem) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "broken: %s\n  key %s: %s\n", p.Promise, p.Key, p.Text)
+	fmt.Fprintf(&b, "violated: %s\n  key %s: %s\n", p.Promise, p.Key, p.Text)
 	if p.Promise == promiseLinearizable {
-		fmt.Fprintf(&b, "  at the start: %s\n", p.Start)
+		fmt.Fprintf(&b, "  initial state: %s\n", p.Start)
 	}
 	ops := p.Ops.ByCall()
 	for _, op := range ops {

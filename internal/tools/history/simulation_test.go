@@ -305,7 +305,7 @@ func (s *simulation) read(c *simClient, op Op) Reply {
 		return show(list[must+s.rng.IntN(len(list)-must)]) // as a lagging replica would
 	}
 	register := op.Key[0] == 'r'
-	if s.strikes("read of a refused write", register) {
+	if s.strikes("read of a rejected write", register) {
 		return s.phantom(op, Reply{Outcome: Failed}, s.now)
 	}
 	if s.settled(op.Key, call) && s.strikes("read of a write that is then lost", register) {

@@ -43,7 +43,7 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	r.o.Tell("replica %s: %d keys sent in %v; now it follows",
+	r.o.Tell("replica %s: %d keys sent in %v; now streaming changes",
 		r.conn.RemoteAddr(), n, time.Since(began).Round(time.Millisecond))
 	ping := time.Tick(pingEvery)
 	for {
@@ -250,7 +250,7 @@ type changeQueue struct {
 // errFlushed closes a replica's connection after a flush, which forces a full resynchronization.
 // The flush cannot simply be forwarded: each partition reports it at a different time, so a
 // FLUSHALL on the replica could delete writes that came after the flush.
-var errFlushed = errors.New("a database was emptied: the replica gets a new full copy")
+var errFlushed = errors.New("a database was flushed, so the replica must perform a full resynchronization")
 
 // collect moves changes from the watcher into the queue as soon as they arrive, because VegaDB
 // retains them only briefly. It returns when the watch fails or ctx is done.

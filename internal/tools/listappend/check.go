@@ -98,7 +98,7 @@ func (c *checker) findOrder(l *list) {
 	}
 	for _, r := range l.reads {
 		if !slices.Equal(r.List, l.order[:len(r.List)]) {
-			c.report(Diverged, l, []int{r.txn, l.longest}, "no read of %s is a prefix of the other", l.key)
+			c.report(Diverged, l, []int{r.txn, l.longest}, "neither read of %s is a prefix of the other", l.key)
 		}
 	}
 	for i, value := range l.order {
@@ -106,11 +106,12 @@ func (c *checker) findOrder(l *list) {
 		l.place[value] = i
 		switch writer, known := l.writer[value]; {
 		case !known:
-			c.report(Invented, l, []int{l.longest}, "no transaction has appended %d to %s", value, l.key)
+			c.report(Invented, l, []int{l.longest}, "no transaction appended %d to %s", value, l.key)
 		case twice:
-			c.report(Doubled, l, []int{writer, l.longest}, "%s has %d twice", l.key, value)
+			c.report(Doubled, l, []int{writer, l.longest}, "%s contains %d twice", l.key, value)
 		case c.txns[writer].Outcome == history.Failed:
-			c.report(Aborted, l, []int{writer, l.longest}, "%s has %d of a failed transaction", l.key, value)
+			c.report(Aborted, l, []int{writer, l.longest}, "%s contains %d, which was appended by a "+
+				"failed transaction", l.key, value)
 		default:
 			c.committed[writer] = true
 		}
@@ -129,12 +130,12 @@ func (c *checker) checkPlaces(l *list) {
 		if !seen {
 			place = len(l.order)
 			if n := len(l.reads); n > 0 && c.txns[l.reads[n-1].txn].Call > t.Return {
-				c.report(Lost, l, []int{a.txn, l.reads[n-1].txn}, "%s lacks %d", l.key, a.Value)
+				c.report(Lost, l, []int{a.txn, l.reads[n-1].txn}, "%s is missing %d", l.key, a.Value)
 			}
 		}
 		if a.Length != 0 && seen && a.Length != place+1 {
 			c.report(Misplaced, l, []int{a.txn, l.longest},
-				"the append of %d to %s has returned the length %d", a.Value, l.key, a.Length)
+				"appending %d to %s returned the wrong length %d", a.Value, l.key, a.Length)
 		}
 		for i, op := range t.Ops {
 			if op.Key != l.key || i == a.index {
@@ -143,7 +144,7 @@ func (c *checker) checkPlaces(l *list) {
 			orderIsKnown := seen || op.Reads()
 			if orderIsKnown && l.follows(&op, place) != (i > a.index) {
 				c.report(Misplaced, l, []int{a.txn, l.longest},
-					"the place of %d in %s contradicts the order of its own transaction", a.Value, l.key)
+					"the position of %d in %s contradicts the order of operations in its transaction", a.Value, l.key)
 			}
 		}
 	}

@@ -45,18 +45,18 @@ func TestCheck_NamesEachAnomaly(t *testing.T) {
 		edges         int
 	}{
 		{"serial", "0 1 ok a+1@1 a=1 b+2; 2 3 ok a=1 b=2", "", 0},
-		{"a read during a write", "0 9 ok a+1 b+2; 1 2 ok a= b=; 3 4 ok a=1 b=2", "", 0},
-		{"an unknown write takes effect late", "0 1 unknown a+1; 2 3 ok a=; 4 5 ok a=1", "", 0},
-		{"an unknown write never does", "0 1 unknown a+1 b=; 2 3 ok a= b+2; 4 5 ok b=2", "", 0},
-		{"half of a write", "0 9 ok a+1 b+2; 1 2 ok a=1 b=", Cycle, 2},
-		{"half of an unknown write", "0 1 unknown a+1 b+2; 2 3 ok a=1; 4 5 ok b=", Cycle, 3},
+		{"read during a write", "0 9 ok a+1 b+2; 1 2 ok a= b=; 3 4 ok a=1 b=2", "", 0},
+		{"unknown write takes effect late", "0 1 unknown a+1; 2 3 ok a=; 4 5 ok a=1", "", 0},
+		{"unknown write never takes effect", "0 1 unknown a+1 b=; 2 3 ok a= b+2; 4 5 ok b=2", "", 0},
+		{"torn write", "0 9 ok a+1 b+2; 1 2 ok a=1 b=", Cycle, 2},
+		{"torn unknown write", "0 1 unknown a+1 b+2; 2 3 ok a=1; 4 5 ok b=", Cycle, 3},
 		{"write skew", "0 9 ok a= b+1; 0 9 ok b= a+2", Cycle, 2},
 		{"lost update", "0 9 ok a= a+1; 0 9 ok a= a+2; 10 11 ok a=1,2", Cycle, 2},
 		{"dirty write", "0 9 ok a+1 b+2; 0 9 ok a+3 b+4; 10 11 ok a=1,3 b=4,2", Cycle, 2},
 		{"intermediate read", "0 9 ok a+1 a+2; 1 2 ok a=1; 10 11 ok a=1,2", Cycle, 2},
 		{"stale read", "0 1 ok a+1; 2 3 ok a=; 4 5 ok a=1", Cycle, 2},
 		{"long fork", "0 9 ok a+1; 0 9 ok b+2; 0 9 ok a=1 b=; 0 9 ok a= b=2", Cycle, 4},
-		{"a read in two parts", "0 9 ok a= b=2; 1 2 ok a+1; 3 4 ok b+2", Cycle, 3},
+		{"read skew", "0 9 ok a= b=2; 1 2 ok a+1; 3 4 ok b+2", Cycle, 3},
 		{"the shorter of two cycles", "0 9 ok a= b=2; 1 2 ok a+1; 3 4 ok b+2; 20 29 ok c= d+3; 20 29 ok d= c+4", Cycle, 2},
 		{"lost", "0 1 ok a+1; 2 3 ok a=", Lost, 0},
 		{"doubled", "0 1 ok a+1; 2 3 ok a=1,1", Doubled, 0},
@@ -73,7 +73,7 @@ func TestCheck_NamesEachAnomaly(t *testing.T) {
 			got = problems[0]
 		}
 		if got.Anomaly != c.want || len(got.Edges) != c.edges {
-			t.Errorf("%s: want %q with %d edges, got %v", c.name, c.want, c.edges, got)
+			t.Errorf("%s: Check() = %v, want %q with %d edges", c.name, got, c.want, c.edges)
 		}
 	}
 }
@@ -85,10 +85,10 @@ func TestProblem_ExplainsEachEdgeOfACycle(t *testing.T) {
   T1  client 0, MSET at 0s: append 1 to a, append 2 to b → ok at 9ns
   T2  client 0, MGET at 1ns: read a = [1], read b = [] → ok at 2ns
   T1 before T2: write-read, its value 1 was read in a
-  T2 before T1: read-write, its read of b lacks 2
+  T2 before T1: read-write, its read of b is missing 2
 `
 	if got := Check(txns)[0].String(); got != want {
-		t.Error(got)
+		t.Errorf("String() =\n%s\nwant\n%s", got, want)
 	}
 }
 
@@ -102,14 +102,14 @@ func TestCheck_AgreesWithASearchThroughAllOrders(t *testing.T) {
 		txns := interleaved(rand.New(rand.NewPCG(seed, 0)))
 		want := serializable(txns, map[string][]int{})
 		if problems := Check(txns); (len(problems) == 0) != want {
-			t.Fatalf("seed %d: serializable: %v, problems: %v\n%+v", seed, want, problems, txns)
+			t.Fatalf("seed %d: brute force says serializable = %v, but Check() = %v\n%+v", seed, want, problems, txns)
 		}
 		if want {
 			legal++
 		}
 	}
 	if legal < histories/10 || legal > histories*9/10 {
-		t.Errorf("%d of %d histories are legal", legal, histories)
+		t.Errorf("%d of %d histories are legal, want between a tenth and nine tenths", legal, histories)
 	}
 }
 

@@ -33,9 +33,9 @@ func (e edge) String() string {
 	case writeRead:
 		return fmt.Sprintf("write-read, its value %d was read in %s", e.value, e.key)
 	case readWrite:
-		return fmt.Sprintf("read-write, its read of %s lacks %d", e.key, e.value)
+		return fmt.Sprintf("read-write, its read of %s is missing %d", e.key, e.value)
 	}
-	return "real time, it had its reply before the other was sent"
+	return "real time, it received its reply before the other was sent"
 }
 
 // graph is the dependency graph, with one node per transaction.

@@ -8,12 +8,12 @@ func TestCheckPrefix_AllowsOnlyPrefixesOfASerialOrder(t *testing.T) {
 		want                 Anomaly
 	}{
 		{"a prefix", "1 2 ok a+1 b+2; 3 4 ok a+3; 5 6 ok a=1,3", "3 9 ok a=1 b=2", ""},
-		{"single writes in another order", "1 2 ok a+1; 3 4 ok a=1 b=; 5 6 ok b+2", "0 9 ok a= b=2", ""},
+		{"independent writes reordered", "1 2 ok a+1; 3 4 ok a=1 b=; 5 6 ok b+2", "0 9 ok a= b=2", ""},
 		{"an unknown write is missing", "1 2 unknown a+1; 3 4 ok a=1", "8 9 ok a=", ""},
 		{"torn", "1 2 ok a+1 b+2", "0 9 ok a=1 b=", Cycle},
 		{"an unknown write is torn", "1 2 unknown a+1 b+2", "0 9 ok a=1 b=", Cycle},
-		{"a write without what it has read", "1 2 ok a+1; 3 4 ok a=1 b+2", "0 9 ok a= b=2", Cycle},
-		{"a write without an earlier reader", "1 2 ok a= b+2; 3 4 ok a+1", "0 9 ok a=1 b=", Cycle},
+		{"write included without the value it read", "1 2 ok a+1; 3 4 ok a=1 b+2", "0 9 ok a= b=2", Cycle},
+		{"write included without an earlier reader", "1 2 ok a= b+2; 3 4 ok a+1", "0 9 ok a=1 b=", Cycle},
 		{"a hole", "1 2 ok a+1; 3 4 ok a+2; 5 6 ok a=1,2", "0 9 ok a=2", Diverged},
 		{"too old", "1 2 ok a+1", "3 9 ok a=", Cycle},
 		{"too new", "5 6 ok a+1", "0 4 ok a=1", Cycle},
@@ -26,7 +26,7 @@ func TestCheckPrefix_AllowsOnlyPrefixesOfASerialOrder(t *testing.T) {
 			got = problems[0]
 		}
 		if got.Anomaly != c.want {
-			t.Errorf("%s: want %q, got %v", c.name, c.want, got)
+			t.Errorf("%s: CheckPrefix() = %v, want %q", c.name, got, c.want)
 		}
 	}
 }

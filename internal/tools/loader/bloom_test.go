@@ -20,10 +20,11 @@ func TestEntries_HaveBloomFiltersAsPayloads(t *testing.T) {
 		found++
 		name, readable, err := typedJSON(e.Value)
 		if name != "MBbloom--" || readable != nil || err != nil {
-			t.Errorf("type %q, elements %s: %v", name, readable, err)
+			t.Errorf("typedJSON() = %q, %s, %v, want MBbloom-- with no readable form and no error",
+				name, readable, err)
 		}
 	}
 	if found != 1 {
-		t.Errorf("%d entries", found)
+		t.Errorf("Entries() yielded %d entries, want 1", found)
 	}
 }

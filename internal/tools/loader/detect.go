@@ -38,7 +38,8 @@ func detect(o Options, head []byte) (Format, error) {
 	case bytes.HasPrefix(head, []byte("{")):
 		return JSONL, nil
 	case bytes.IndexByte(head, 0) >= 0:
-		return Auto, errors.New("this is binary data of an unknown format; unpack an archive first, or choose --format")
+		return Auto, errors.New("the file contains binary data in an unknown format; if it is an archive, " +
+			"unpack it first, or specify --format")
 	}
 	return Lines, nil
 }

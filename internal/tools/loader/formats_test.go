@@ -24,7 +24,7 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 		name, text, want string
 		o                Options
 	}{
-		{"lines number their keys", "apple\nbanana\n", "1:apple=1 2:banana=2", Options{Format: Lines}},
+		{"lines with line numbers as values", "apple\nbanana\n", "1:apple=1 2:banana=2", Options{Format: Lines}},
 		{"lines with empty values", "apple\nbanana", "1:apple= 2:banana=", Options{Format: Lines, EmptyValues: true}},
 		{"CR LF, a BOM and empty lines", "\xEF\xBB\xBFapple\r\n\r\nbanana\r\n", "1:apple=1 3:banana=3", Options{Format: Lines}},
 		{"auto by extension", "{a}\n", "1:{a}=1", Options{Name: "x.txt"}},
@@ -34,8 +34,8 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 		{"jsonl numbers and objects keep their text", `{"key":"a","value":1.50}` + "\n" + `{"key":"b","value":{"x": 1}}`, `1:a=1.50 2:b={"x": 1}`, Options{Format: JSONL}},
 		{"jsonl escapes", `{"key":"\u0061\n\ud83d\ude00","value":""}`, "1:a\n😀=", Options{Format: JSONL}},
 		{"jsonl bad lines", "{}\nnonsense\n" + `{"key":"a"}` + "\n" + `{"key":"a","value":null}` + "\n" + `{"key":"a","value":"ok"}`, "5:a=ok !1 !2 !3 !4", Options{Format: JSONL}},
-		{"jsonl refuses other types of values", `{"key":"a","value":"x","value_type":"hash"}` + "\n" + `{"key":"b","value":"y","type":"z"}`, "2:b=y !1", Options{Format: JSONL}},
-		{"jsonl refuses what is not text", "{\"key\":\"\xFF\",\"value\":\"\"}\n" + `{"key":"\ud83d","value":""}` + "\n" + `{"key":"\ude00\ud83d","value":""}` + "\n" + `{"key":"\\ud83d","value":""}`, `4:\ud83d= !1 !2 !3`, Options{Format: JSONL}},
+		{"jsonl rejects a mismatched value type", `{"key":"a","value":"x","value_type":"hash"}` + "\n" + `{"key":"b","value":"y","type":"z"}`, "2:b=y !1", Options{Format: JSONL}},
+		{"jsonl rejects invalid Unicode", "{\"key\":\"\xFF\",\"value\":\"\"}\n" + `{"key":"\ud83d","value":""}` + "\n" + `{"key":"\ude00\ud83d","value":""}` + "\n" + `{"key":"\\ud83d","value":""}`, `4:\ud83d= !1 !2 !3`, Options{Format: JSONL}},
 		{"jsonl fields chosen by name", `{"id":7,"name":"x"}`, "1:7=x", Options{Format: JSONL, KeyColumn: "id", ValueColumn: "name"}},
 		{"jsonl whole line as the value", ` {"id":7,"name":"x"} `, `1:7={"id":7,"name":"x"}`, Options{Format: JSONL, KeyColumn: "id", ValueColumn: "."}},
 		{"jsonl chosen field missing", `{"id":7}`, `!1`, Options{Format: JSONL, KeyColumn: "id", ValueColumn: "name"}},
@@ -43,7 +43,7 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			records, bad := readAll(t, []byte(c.text), c.o)
 			if got := show(records, bad); got != c.want {
-				t.Fatalf("\n got %s\nwant %s\n bad %v", got, c.want, bad)
+				t.Fatalf("records read:\n got %s\nwant %s\n errors %v", got, c.want, bad)
 			}
 		})
 	}
@@ -64,10 +64,10 @@ func TestFormats_LineAboveTheLimitIsNamedAndTheNextOneRead(t *testing.T) {
 			text := strings.Join([]string{c.long, c.at, c.next}, lineBreak)
 			records, bad := readAll(t, []byte(text), Options{Name: "f", Format: c.format, MaxRecordBytes: limit})
 			if len(bad) != 1 || bad[0].Line != 1 || !errors.Is(bad[0], ErrTooLong) {
-				t.Fatalf("%s: bad = %v", c.format, bad)
+				t.Fatalf("%s: line errors = %v, want ErrTooLong for line 1", c.format, bad)
 			}
 			if len(records) != 2 || records[0].Line != 2 || records[1].Line != 3 {
-				t.Fatalf("%s: %d records", c.format, len(records))
+				t.Fatalf("%s: read %d records, want the two on lines 2 and 3", c.format, len(records))
 			}
 		}
 	}
@@ -75,7 +75,7 @@ func TestFormats_LineAboveTheLimitIsNamedAndTheNextOneRead(t *testing.T) {
 
 func TestFormats_DamagedCompressionIsAnError(t *testing.T) {
 	if _, err := NewInput(strings.NewReader("\x1F\x8Bnot really"), Options{Name: "f.gz"}); err == nil {
-		t.Fatal("opened")
+		t.Fatal("NewInput() with a corrupt gzip header succeeded, want an error")
 	}
 }
 
@@ -85,7 +85,7 @@ func TestDetectFormat_RecognisesEachFormat(t *testing.T) {
 		"words.txt": Lines, "words": Auto, "/usr/share/dict/american-english": Auto, "-": Auto,
 	} {
 		if got, err := DetectFormat(name); got != want || err != nil {
-			t.Errorf("%s: %s, want %s", name, got, want)
+			t.Errorf("DetectFormat(%q) = %s, %v, want %s", name, got, err, want)
 		}
 	}
 }

@@ -12,10 +12,10 @@ func TestTypedJSON_HasDocumentsAsTheyAre(t *testing.T) {
 		v := rdb.JSON([]byte(text))
 		name, readable, err := typedJSON(rdb.Dump(&v))
 		if name != rdb.JSONType || string(readable) != text || err != nil {
-			t.Errorf("%s: type %q, value %s: %v", text, name, readable, err)
+			t.Errorf("typedJSON(%s) = %q, %s, %v, want the JSON type and the same text", text, name, readable, err)
 		}
 		if again, err := typedPayload(name, readable); !bytes.Equal(again, rdb.Dump(&v)) {
-			t.Errorf("%s is loaded as %q: %v", text, again, err)
+			t.Errorf("typedPayload(%s) = %q, %v, want the original payload", text, again, err)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func (j *jsonlReader) parse(line []byte, r *Record) error {
 	// encoding/json would replace invalid bytes with U+FFFD, silently changing the key. Reject the
 	// line instead.
 	if !utf8.Valid(line) {
-		return errors.New("not valid UTF-8: write such bytes as key_base64 or value_base64")
+		return errors.New("not valid UTF-8: use key_base64 or value_base64 for binary data")
 	}
 	if err := checkSurrogates(line); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (j *jsonlReader) parse(line []byte, r *Record) error {
 	}
 	var rec jsonRecord
 	if err := json.Unmarshal(line, &rec); err != nil {
-		return fmt.Errorf("not a JSON object of a record: %w", err)
+		return fmt.Errorf("not a JSON object in the record format: %w", err)
 	}
 	return rec.fill(r)
 }
@@ -81,7 +81,7 @@ func (j *jsonlReader) parse(line []byte, r *Record) error {
 func (rec *jsonRecord) fill(r *Record) (err error) {
 	switch {
 	case rec.Key != nil && rec.KeyBase64 != nil:
-		return errors.New(`both "key" and "key_base64" are there: keep one`)
+		return errors.New(`both "key" and "key_base64" are set: keep only one`)
 	case rec.Key != nil:
 		r.Key = []byte(*rec.Key)
 	case rec.KeyBase64 != nil:
@@ -94,7 +94,7 @@ func (rec *jsonRecord) fill(r *Record) (err error) {
 	}
 	switch {
 	case rec.Value != nil && rec.ValueBase64 != nil:
-		return errors.New(`both "value" and "value_base64" are there: keep one`)
+		return errors.New(`both "value" and "value_base64" are set: keep only one`)
 	case rec.Value != nil && rec.ValueType != "" && rec.ValueType != "string":
 		r.Value, err = typedPayload(rec.ValueType, rec.Value)
 		if err != nil {
@@ -117,7 +117,7 @@ func (rec *jsonRecord) fill(r *Record) (err error) {
 			`no field "value" (choose another with --value-column, or the whole line with --value-column .)`)
 	}
 	if rec.ExpireAt < 0 || rec.TTL < 0 {
-		return errors.New("expire_at_ms and ttl_ms may not be negative")
+		return errors.New("expire_at_ms and ttl_ms must not be negative")
 	}
 	r.ExpireAt = rec.ExpireAt
 	r.TTL = rec.TTL

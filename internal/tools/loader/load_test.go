@@ -80,7 +80,8 @@ func TestLoad_StoresEveryRecordOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(m.values) != 1003 || p.Loaded.Load() != 1003 || m.values["p:key41"] != "42" {
-		t.Fatalf("%d stored, %d counted, p:key41=%q", len(m.values), p.Loaded.Load(), m.values["p:key41"])
+		t.Fatalf("stored %d records, counted %d, p:key41 = %q; want 1003, 1003 and 42",
+			len(m.values), p.Loaded.Load(), m.values["p:key41"])
 	}
 }
 
@@ -89,10 +90,10 @@ func TestLoad_StopsAtABadLineWithAllBeforeItStored(t *testing.T) {
 	_, err := loadText(t, thirdIsBad, JSONL, m, nil)
 	var bad *LineError
 	if !errors.As(err, &bad) || bad.Line != 3 || bad.File != "f" {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Load() = %v, want a LineError for f:3", err)
 	}
 	if len(m.values) != 2 {
-		t.Fatalf("stored %v", m.values)
+		t.Fatalf("stored %v, want the two records before the bad line", m.values)
 	}
 }
 
@@ -111,11 +112,12 @@ func TestLoad_SkipsBadLinesAndRefusedRecordsAndNamesThem(t *testing.T) {
 		o.OnBad = func(err error) { named = append(named, err.Error()) }
 	})
 	if err != nil || len(m.values) != 2 || p.Bad.Load() != 2 || p.Loaded.Load() != 2 {
-		t.Fatalf("%v, %v, %d bad, %d loaded", err, m.values, p.Bad.Load(), p.Loaded.Load())
+		t.Fatalf("Load() = %v, stored %v, %d bad, %d loaded; want no error, 2 bad and 2 loaded",
+			err, m.values, p.Bad.Load(), p.Loaded.Load())
 	}
 	all := strings.Join(named, "\n")
 	if !strings.Contains(all, "f:2: not today") || !strings.Contains(all, "f:3: not a JSON object") {
-		t.Fatal(all)
+		t.Fatalf("OnBad received:\n%s\nwant errors for lines 2 and 3", all)
 	}
 }
 
@@ -130,7 +132,7 @@ func TestLoad_StopsAtARefusedRecordAndNamesItsLine(t *testing.T) {
 	_, err := loadText(t, manyLines(1000), Lines, m, nil)
 	var bad *LineError
 	if !errors.As(err, &bad) || bad.Line != 501 {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Load() = %v, want a LineError for line 501", err)
 	}
 }
 
@@ -140,14 +142,15 @@ func TestLoad_RetriesABatchWhereAllowed(t *testing.T) {
 	retry := func(err error, attempt int) (time.Duration, bool) { return 0, errors.Is(err, errDown) && attempt < 10 }
 	p, err := loadText(t, manyLines(200), Lines, m, func(o *LoadOptions) { o.Retry = retry })
 	if err != nil || len(m.values) != 200 || p.Loaded.Load() != 200 {
-		t.Fatalf("%v: %d stored, %d counted", err, len(m.values), p.Loaded.Load())
+		t.Fatalf("Load() = %v with %d stored and %d counted, want nil, 200 and 200",
+			err, len(m.values), p.Loaded.Load())
 	}
 
 	m = newMemory()
 	m.failing = 1
 	_, err = loadText(t, manyLines(200), Lines, m, func(o *LoadOptions) { o.Concurrency = 1 })
 	if !errors.Is(err, errDown) || !strings.Contains(err.Error(), "lines 1 to 10 of f") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Load() without retries = %v, want errDown for lines 1 to 10", err)
 	}
 }
 
@@ -162,10 +165,10 @@ func TestLoad_NormalizesExpiry(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, there := m.values["past"]; there || p.Expired.Load() != 1 {
-		t.Fatalf("past is there: %v", m.values)
+		t.Fatalf("stored %v, want the key past to be skipped and counted as expired", m.values)
 	}
 	if m.ttl["future"] != 4000 || m.ttl["own"] != 70 || m.ttl["none"] != 1000 {
-		t.Fatalf("ttl %v", m.ttl)
+		t.Fatalf("TTLs = %v, want future:4000, own:70 and none:1000", m.ttl)
 	}
 }
 
@@ -184,7 +187,7 @@ func TestLoad_EndsWhenItsContextDoes(t *testing.T) {
 		return nil
 	}}, &Progress{})
 	if !errors.Is(err, why) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Load() = %v, want the cause of the cancellation", err)
 	}
 }
 
@@ -221,7 +224,8 @@ func TestLoad_KeepsMemoryBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	if p.Loaded.Load() != size/8 || highest > 24<<20 {
-		t.Fatalf("%d loaded, heap up to %d MiB", p.Loaded.Load(), highest>>20)
+		t.Fatalf("loaded %d records with a peak heap of %d MiB, want all records and at most 24 MiB",
+			p.Loaded.Load(), highest>>20)
 	}
 }
 

@@ -28,7 +28,7 @@ type Output struct {
 func Create(name string, f Format) (*Output, error) {
 	file, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*.tmp")
 	if err != nil {
-		return nil, fmt.Errorf("create a file beside %s: %w", name, err)
+		return nil, fmt.Errorf("create a temporary file next to %s: %w", name, err)
 	}
 	o, err := NewOutput(file, name, f)
 	if err != nil {

@@ -27,6 +27,6 @@ func TestPieces_ListThatIsLargerThanAFrameIsLoadedAndDumped(t *testing.T) {
 		found = bytes.Equal(e.Value, r.Value) && e.ExpiresAt.UnixMilli() == farFuture
 	}
 	if !found {
-		t.Error("the list is missing or has changed")
+		t.Error("Entries() did not return the list with its original value and expiration time")
 	}
 }

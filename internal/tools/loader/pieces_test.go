@@ -64,7 +64,7 @@ func TestPieces_EachTypeIsTheSameInPieces(t *testing.T) {
 			t.Fatalf("readInPieces() of a %v returned %v, want its payload", kind, err)
 		}
 		if got, err := rdb.Restore(payload); err != nil || !got.Equal(want) {
-			t.Errorf("type %d has changed: %v", kind, err)
+			t.Errorf("value of type %d differs from the original after reading it in pieces (error: %v)", kind, err)
 		}
 	}
 }
@@ -85,6 +85,7 @@ func TestPieces_StreamIsReadInPiecesAsDumpReturnsIt(t *testing.T) {
 	want := k.read("DUMP").Bulk
 	got, err := readInPieces(t.Context(), k.db, "large")
 	if k.err != nil || err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%d bytes differ from the %d of DUMP: %v, %v", len(got), len(want), k.err, err)
+		t.Errorf("readInPieces() returned %d bytes, want the same %d bytes as DUMP (errors: %v, %v)",
+			len(got), len(want), k.err, err)
 	}
 }

@@ -44,7 +44,7 @@ func (r *RDBReader) Read(out *Record) (err error) {
 		return io.EOF
 	}
 	if f.Database >= database.Count {
-		return fmt.Errorf("at byte %d: key %.64q is in database %d, and VegaDB has the databases 0 to %d",
+		return fmt.Errorf("at byte %d: key %.64q is in database %d, but VegaDB has only databases 0 to %d",
 			f.Offset, f.Key, f.Database, database.Count-1)
 	}
 	r.key = database.AppendKey(r.key[:0], f.Database, f.Key)

@@ -38,6 +38,6 @@ func TestRDB_PrefixLeavesAKeyInItsDatabase(t *testing.T) {
 	var b batch
 	b.add("old:", Record{Key: database.AppendKey(nil, 3, []byte("a"))})
 	if db, key := database.Split(b.records[0].Key); db != 3 || string(key) != "old:a" {
-		t.Errorf("database %d, key %q", db, key)
+		t.Errorf("prefixed key is in database %d with name %q, want 3 and old:a", db, key)
 	}
 }

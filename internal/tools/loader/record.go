@@ -38,7 +38,7 @@ func (r *Record) span(last *Record) string {
 		return fmt.Sprintf("lines %d to %d", r.Line, last.Line)
 	}
 	if last.Offset == 0 { // the input has no offsets, or this is its first record
-		return fmt.Sprintf("the keys from %q on", r.Key[:min(len(r.Key), 100)])
+		return fmt.Sprintf("the keys starting at %q", r.Key[:min(len(r.Key), 100)])
 	}
 	return fmt.Sprintf("the keys from byte %d to %d", r.Offset, last.Offset)
 }

@@ -80,7 +80,7 @@ func TestDump_WhatIsDumpedIsLoadedByteByByte(t *testing.T) {
 				}
 				got, bad := readAll(t, file.Bytes(), Options{Name: "dump", Format: f})
 				if len(bad) > 0 {
-					t.Fatalf("bad line: %v\n%q", bad[0], file.Bytes())
+					t.Fatalf("reading the dump reported %v, want no invalid lines\n%q", bad[0], file.Bytes())
 				}
 				if len(got) != len(want) {
 					t.Fatalf("read %d records, wrote %d\n%q", len(got), len(want), file.Bytes())
@@ -109,7 +109,7 @@ func TestDump_GetsItsNameOnlyWhenItIsWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left, _ := os.ReadDir(dir); len(left) != 0 {
-		t.Fatalf("an aborted dump left %v", left)
+		t.Fatalf("after Abort, the directory contains %v, want no files", left)
 	}
 
 	whole, err := Create(name, JSONL)
@@ -120,7 +120,7 @@ func TestDump_GetsItsNameOnlyWhenItIsWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) {
-		t.Fatalf("the name is there before the dump is whole: %v", err)
+		t.Fatalf("before Commit, Stat(final name) = %v, want os.ErrNotExist", err)
 	}
 	if err := whole.Commit(); err != nil {
 		t.Fatal(err)
@@ -152,7 +152,8 @@ func FuzzReadersNeverPanicAndKeepTheirBounds(f *testing.F) {
 				return
 			}
 			if len(r.Key) > limit+2 || len(r.Value) > limit+2 || r.Line < 0 {
-				t.Fatalf("a record above the limit: %d + %d bytes", len(r.Key), len(r.Value))
+				t.Fatalf("read a key of %d bytes and a value of %d bytes, want both within the limit",
+					len(r.Key), len(r.Value))
 			}
 		}
 	})

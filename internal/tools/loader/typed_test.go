@@ -29,12 +29,12 @@ func TestTypedValues_KeepTheirForm(t *testing.T) {
 		copyAll(t, in, &file, format)
 		again, err := NewInput(&file, Options{Name: "unknown"})
 		if err != nil || again.Format != format {
-			t.Fatalf("detected as %s, %v", again.Format, err)
+			t.Fatalf("NewInput() detected %s, %v, want %s", again.Format, err, format)
 		}
 		var lines bytes.Buffer
 		copyAll(t, again, &lines, JSONL)
 		if lines.String() != typedLines {
-			t.Errorf("through %s:\n%s", format, lines.String())
+			t.Errorf("after a round trip through %s, got:\n%swant:\n%s", format, lines.String(), typedLines)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestDescribe_ShowsTheElements(t *testing.T) {
 		`set of 14 bytes`: {Type: rdb.Set, Elements: []rdb.Element{{Key: []byte{0xff}}}},
 	} {
 		if got := Describe(rdb.Dump(&v)); got != want {
-			t.Errorf("%s, want %s", got, want)
+			t.Errorf("Describe() = %s, want %s", got, want)
 		}
 	}
 }

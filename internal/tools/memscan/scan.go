@@ -25,8 +25,8 @@ const (
 )
 
 var (
-	errOldServer = errors.New("a node or router is older than VegaDB 0.3.0, and cannot scan its memory: " +
-		"upgrade it, or use redis-cli --memkeys")
+	errOldServer = errors.New("a node or router is older than VegaDB 0.3.0 and does not support memory " +
+		"scans: upgrade it, or use redis-cli --memkeys")
 	errRestarts = errors.New("the partition's leader keeps changing: see vega-client cluster status")
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-var errBloomDefaults = errors.New("BF.ADD would create other Bloom filters in VegaDB: " +
-	"use BF.RESERVE in your applications, and give that setting its default")
+var errBloomDefaults = errors.New("BF.ADD would create different Bloom filters in VegaDB: use BF.RESERVE " +
+	"in your applications, and reset that setting to its default")
 
 // checkBloomDefaults returns an error if the server overrides the defaults that BF.ADD uses to
 // create a filter. A replica receives only the command, so it would create a different filter. A

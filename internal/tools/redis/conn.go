@@ -211,7 +211,7 @@ func (c *Conn) Scan(each func(keys []string) error) error {
 			return err
 		}
 		if len(page.Elements) != 2 {
-			return fmt.Errorf("SCAN was answered with %s", page.Describe())
+			return fmt.Errorf("unexpected reply to SCAN: %s", page.Describe())
 		}
 		cursor = string(page.Elements[0].Bulk)
 		var keys []string

@@ -131,7 +131,7 @@ func (l *Link) line() (string, error) {
 		}
 		text, err := l.in.ReadSlice('\n')
 		if errors.Is(err, io.EOF) {
-			err = errors.New("the server closed the connection: its log says why")
+			err = errors.New("the server closed the connection: check its log for the reason")
 		}
 		if err != nil {
 			return "", err

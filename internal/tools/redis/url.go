@@ -20,20 +20,21 @@ func ParseURL(text string) (s Server, err error) {
 	if err != nil {
 		// Do not wrap err, because it may contain part of the password.
 		return s, errors.New(
-			"this is not an address: write redis://user:password@host:port, with special characters such as / as %2F")
+			"invalid address: use redis://user:password@host:port, and escape special characters such as / as %2F")
 	}
 	switch u.Scheme {
 	case "redis", "valkey":
 	case "rediss", "valkeys":
 		s.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
 	default:
-		return s, fmt.Errorf("%s:// is no address of a Redis: write redis://host:port, or rediss:// for TLS", u.Scheme)
+		return s, fmt.Errorf("unsupported scheme %s://; use redis://host:port, or rediss:// for TLS", u.Scheme)
 	}
 	switch {
 	case u.Hostname() == "":
-		return s, fmt.Errorf("the address has no host: write redis://host:port")
+		return s, fmt.Errorf("the address has no host: use redis://host:port")
 	case strings.Trim(u.Path, "/0") != "":
-		return s, fmt.Errorf("%s chooses a database, but a server is always read as a whole: leave it out", u.Path)
+		return s, fmt.Errorf("%s chooses a database, but all databases are always read: remove it "+
+			"from the address", u.Path)
 	}
 	s.Address = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379"))
 	s.Username = u.User.Username()

@@ -14,7 +14,7 @@ func TestAddress_IsParsedInEachForm(t *testing.T) {
 		"redis://default:x@old":        "old:6379  x",
 		"rediss://old":                 "old:6379  TLS",
 		"redis://old/3":                "chooses a database",
-		"http://old":                   "is no address of a Redis",
+		"http://old":                   "unsupported scheme",
 		"redis://":                     "no host",
 		"redis://:pass/word@old":       "as %2F",
 	} {
@@ -27,7 +27,7 @@ func TestAddress_IsParsedInEachForm(t *testing.T) {
 			got = err.Error()
 		}
 		if !strings.Contains(got, want) || strings.Contains(got, "pass/") {
-			t.Errorf("%s: %q, not %q", text, got, want)
+			t.Errorf("ParseURL(%s) gave %q, want it to contain %q and not to leak the password", text, got, want)
 		}
 	}
 }

@@ -14,10 +14,10 @@ func TestDirectives_AllOfRedisAndValkeyAreKnown(t *testing.T) {
 	_, names, _ := strings.Cut(string(text), "\n")
 	for name := range strings.FieldsSeq(names) {
 		if !isDirective(name) {
-			t.Errorf("%s is unknown", name)
+			t.Errorf("isDirective(%s) = false, want true", name)
 		}
 		if misspelled := name + "x"; isDirective(misspelled) {
-			t.Errorf("%s is accepted, want it to be unknown", misspelled)
+			t.Errorf("isDirective(%s) = true, want false", misspelled)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func TestDirectives_ConvertedOnesGetASpecificVerdict(t *testing.T) {
 		if err != nil {
 			t.Errorf("converting %s %s returned %v, want no error", name, value, err)
 		} else if line := r.Lines[3]; line.Reason == unknown {
-			t.Errorf("got %q, but the name is listed as converted", line)
+			t.Errorf("line = %q, want a specific reason because the directive is listed in converted", line)
 		}
 	}
 }

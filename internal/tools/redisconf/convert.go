@@ -197,7 +197,7 @@ func (c *converter) convertPlainLines() {
 		case strings.HasPrefix(name, "stream-idmp-") && value == "100", isBloomDefault:
 			line.judge(NotNeeded, "it is the default")
 		case strings.HasPrefix(name, "stream-idmp-"):
-			line.judge(NotPossible, "XCFGSET sets it for each stream")
+			line.judge(NotPossible, "use XCFGSET to set it for each stream")
 		case strings.HasPrefix(name, "bf-"):
 			line.judge(NotPossible, fixedBloomDefaults)
 		case listed(sameMeaning, name):
@@ -232,7 +232,7 @@ func (c *converter) convertPlainLines() {
 func (c *converter) convertOutputLimit(line *Line, value string) {
 	c.take(line, line.Name, value)
 	if line.Verdict == Taken && line.Reason == "" {
-		line.judge(NotNeeded, "all clients have one limit: output-limit = %s", config.FormatSize(c.Settings.OutputLimit))
+		line.judge(NotNeeded, "all clients share output-limit = %s", config.FormatSize(c.Settings.OutputLimit))
 	}
 }
 
@@ -243,9 +243,10 @@ func judgeModule(line *Line) {
 	}
 	switch {
 	case strings.Contains(file, "search") && len(line.args) == 1:
-		line.judge(NotNeeded, "search is built in, but indexes are not copied: send their FT.CREATE to VegaDB")
+		line.judge(NotNeeded, "search is built in, but indexes are not copied: recreate them in "+
+			"VegaDB with FT.CREATE")
 	case !strings.Contains(file, "json") && !strings.Contains(file, "bloom"):
-		line.judge(NotPossible, "VegaDB loads no modules; JSON and Bloom filters are built in")
+		line.judge(NotPossible, "VegaDB does not load modules; JSON and Bloom filters are built in")
 	case len(line.args) > 1:
 		line.judge(NotPossible, "JSON and Bloom filters are built in, but take no arguments; "+fixedBloomDefaults)
 	default:
@@ -277,7 +278,7 @@ func (c *converter) convertDurability() {
 		}
 	}
 	if wantsDisk := hasLog || (hasSnapshots && len(saves) > 0); wantsDisk && c.Settings.InMemory {
-		c.fail(cmp.Or(append(saves, aofLine)...), "asks for data on disk, but in-memory is set: remove one of them")
+		c.fail(cmp.Or(append(saves, aofLine)...), "requires data on disk, but in-memory is set: remove one of them")
 	}
 	fsyncLine, policy := c.text("appendfsync", c.Settings.Fsync)
 	if fsyncLine != nil && !hasLog && strings.EqualFold(policy, "no") {
@@ -289,25 +290,28 @@ func (c *converter) convertDurability() {
 		for _, line := range append(saves, aofLine) {
 			line.judge(Taken, "in-memory = true")
 		}
-		fsyncLine.judge(NotNeeded, "nothing is written to a disk")
+		fsyncLine.judge(NotNeeded, "nothing is written to disk")
 		dirLine.judge(Taken, "nothing is written to it")
 		c.warn(`durability is off (in-memory), as with save "" and appendonly no: all data is lost when the server stops`)
 		return
 	}
 	aofLine.judge(NotNeeded, "every write goes to the log")
 	for _, line := range saves {
-		line.judge(NotNeeded, "every write goes to the log, and snapshots follow its size (snapshot-log-bytes)")
+		line.judge(NotNeeded, "every write goes to the log, and snapshots are triggered by its size "+
+			"(snapshot-log-bytes)")
 	}
 	c.take(fsyncLine, "fsync", policy)
 	switch c.Settings.Fsync {
 	case config.FsyncEverySec:
-		c.warn("fsync = everysec, as appendfsync says: a power cut can lose the acknowledged writes of a second")
+		c.warn("fsync = everysec, converted from appendfsync: a power failure can lose the last second of " +
+			"acknowledged writes")
 	case config.FsyncNever:
-		c.warn("fsync = never, as appendfsync says: a power cut can lose any number of acknowledged writes")
+		c.warn("fsync = never, converted from appendfsync: a power failure can lose any number of " +
+			"acknowledged writes")
 	}
 	if dirLine != nil {
 		c.take(dirLine, "data-dir", filepath.Join(c.Dir, Subdirectory))
-		dirLine.Reason += "; the first start can read Redis's snapshot with --import"
+		dirLine.Reason += "; use --import on first startup to load Redis's snapshot"
 	}
 }
 

@@ -74,21 +74,21 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		{"appendonly yes;save ''", local, "--", ""},
 		{"save '';save 60 1;dir /d", local + " data-dir=/d/vega-data", "--t", ""},
 		{"save 60 1;save '';appendfsync no", local + " in-memory=true", "tt-", "durability is off"},
-		{"appendfsync everysec", local + " fsync=everysec", "t", "writes of a second"},
+		{"appendfsync everysec", local + " fsync=everysec", "t", "last second of acknowledged writes"},
 		{"appendonly yes;appendfsync no", local + " fsync=never", "-t", "any number"},
 
 		{"bind 127.0.0.1 -::1;port 7000", "addr=127.0.0.1:7000", "tt", ""},
 		{"bind 10.0.0.1", local, "t", "no password"},
 		{
 			"bind * -::*;protected-mode no", "addr=0.0.0.0:6379 protected-mode=no", "tt",
-			"other machines can use all data",
+			"other machines can access all data",
 		},
 		{"protected-mode no;requirepass \"a\\x41\"", "addr=0.0.0.0:6379 users-file=users.acl", "-t", ""},
 		{"bind 127.0.0.1 10.0.0.1;requirepass p", "addr=10.0.0.1:6379 users-file=users.acl", "!t", ""},
 		{"port 0;protected-mode no;dir /d;unixsocket s;unixsocketperm 770", "unix-socket=/d/s unix-socket-mode=770 data-dir=/d/vega-data", "!-ttt", "no TCP port"},
 		{"tls-cert-file c;tls-key-file k", local, "--", ""},
 		{tls + "port 0;tls-ca-cert-file ca;protected-mode no", "addr=0.0.0.0:6380 tls-cert=c tls-key=k tls-client-ca=ca tls-min-version=1.2", "ttt-t-", ""},
-		{tls + "tls-ca-cert-dir d;protected-mode no", "addr=127.0.0.1:6380 tls-cert=c tls-key=k tls-min-version=1.2", "ttt!-", "clients need no certificate"},
+		{tls + "tls-ca-cert-dir d;protected-mode no", "addr=127.0.0.1:6380 tls-cert=c tls-key=k tls-min-version=1.2", "ttt!-", "clients do not need a certificate"},
 		{tls + "tls-auth-clients no;tls-protocols TLSv1.3;port 6379", "addr=127.0.0.1:6380 tls-cert=c tls-key=k", "ttt-t!", "6379 without TLS"},
 
 		{"user a on >p;protected-mode no", "addr=0.0.0.0:6379 allow-no-auth=true users-file=users.acl", "tt", "allow-no-auth"},
@@ -102,7 +102,8 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		}
 		settings, verdicts := summary(r)
 		if settings != test.settings || verdicts != test.verdicts || !strings.Contains(strings.Join(r.Warnings, ""), test.warning) {
-			t.Errorf("%s:\n%s, %s, %q; want\n%s, %s, %q", test.text, settings, verdicts, r.Warnings, test.settings, test.verdicts, test.warning)
+			t.Errorf("converting %s: settings, verdicts and warnings are\n%s, %s, %q; want\n%s, %s, %q",
+				test.text, settings, verdicts, r.Warnings, test.settings, test.verdicts, test.warning)
 		}
 	}
 }
@@ -114,7 +115,7 @@ func TestConvert_FollowsIncludesFromTheLastDir(t *testing.T) {
 		t.Fatalf("convert() = %+v, %v, want 3 connections and a timeout of 3 s", r, err)
 	}
 	if got, want := r.Lines[3].String(), "/etc/conf.d/a.conf:1: maxclients: not needed: /etc/conf.d/b.conf:1 replaces it"; got != want {
-		t.Errorf("%s, want %s", got, want)
+		t.Errorf("Lines[3] = %s, want %s", got, want)
 	}
 }
 
@@ -154,7 +155,7 @@ func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 		t.Fatalf("NewManager() returned %v, want it to accept these users:\n%s", err, r.Users)
 	}
 	if users.Find("default").CanLogIn() {
-		t.Error("default has an invalid rule, and can log in")
+		t.Error("the default user can log in despite an invalid rule, want it disabled")
 	}
 	if _, err := users.Authenticate("shop", "secret"); err != nil {
 		t.Error(err)
@@ -179,7 +180,7 @@ func TestConvert_RequirePassBecomesAHashInTheUsersFile(t *testing.T) {
 		want := fmt.Sprintf("user default on #%x ", sha256.Sum256([]byte("secret A)")))
 		if !strings.HasPrefix(r.Users, want) || strings.Count(r.Users, "\n") != 1 ||
 			strings.Contains(settings, "secret") {
-			t.Errorf("converting with %s gave these settings and users, want no clear password:\n%s\n%s",
+			t.Errorf("converting with %s gave these settings and users, want only a password hash:\n%s\n%s",
 				more, settings, r.Users)
 		}
 	}
@@ -194,7 +195,7 @@ func FuzzConvert(f *testing.F) {
 		}
 		if s := r.Settings; (s.InMemory || s.AllowNoAuth || s.Unprotected() || s.Fsync != config.FsyncAlways) &&
 			len(r.Warnings) == 0 {
-			t.Errorf("no warning for %+v", s)
+			t.Errorf("got no warning for the unsafe settings %+v, want one", s)
 		}
 		for _, line := range r.Lines {
 			if line.Verdict == "" || line.Reason == "" {
@@ -214,6 +215,6 @@ func TestConvert_JoinsTheQuotedPartsOfAWordAsValkeyDoes(t *testing.T) {
 		}
 	}
 	if _, err := convert(`unixsocket "ab"c"d`); err == nil {
-		t.Error("an open quote is accepted")
+		t.Error("converting a word with an unclosed quote succeeded, want an error")
 	}
 }

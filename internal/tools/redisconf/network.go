@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-const alwaysTCP = "VegaDB always has a TCP port: use one on loopback, or protect it with a password"
+const alwaysTCP = "VegaDB always has a TCP port: bind it to loopback, or protect it with a password"
 
 // convertNetwork converts the directives for the address, TLS and the Unix socket. open is true if
 // the default user does not need a password.
@@ -34,11 +34,12 @@ func (c *converter) convertNetwork(open bool) {
 		bindLine.judge(NotNeeded, "Redis has no TCP port")
 	case needsCertificate && c.Settings.TLSClientCA == "":
 		host = "127.0.0.1"
-		bindLine.judge(NotPossible, "the certificates of clients cannot be checked, so only loopback is open")
+		bindLine.judge(NotPossible, "client certificates cannot be verified, so only loopback is open")
 	case !open:
 	case protected:
 		host = "127.0.0.1"
-		bindLine.judge(Taken, "only loopback is open, because protected-mode refuses other machines without a password")
+		bindLine.judge(Taken, "only loopback is open, because protected-mode rejects remote clients when "+
+			"there is no password")
 		protectedLine.judge(Taken, "only loopback is open")
 	case needsCertificate && c.Users == "":
 	case c.Users != "":
@@ -46,19 +47,19 @@ func (c *converter) convertNetwork(open bool) {
 		// protected-mode.
 		c.Settings.AllowNoAuth = true
 		protectedLine.judge(Taken, "allow-no-auth = true")
-		c.warn("the user default has no password (allow-no-auth), as with protected-mode no: other machines " +
-			"can use all data; give it a password and remove allow-no-auth before you add a peer address")
+		c.warn("the default user has no password (allow-no-auth), as with protected-mode no: other " +
+			"machines can access all data; set a password and remove allow-no-auth before you add a peer address")
 	default:
 		c.Settings.ProtectedMode = "no"
 		protectedLine.judge(Taken, "protected-mode = no")
-		c.warn("there is no password, and protected-mode is off: other machines can use all data")
+		c.warn("there is no password, and protected-mode is off: other machines can access all data")
 	}
 	if port == "" {
 		_, port, _ = net.SplitHostPort(config.Default().Addr)
 	}
 	c.Settings.Addr = net.JoinHostPort(host, port)
 	if open && !c.Settings.AllowNoAuth && !c.Settings.Unprotected() {
-		c.warn("the user default has no password, as in Redis: programs on this machine can use its rights")
+		c.warn("the default user has no password, as in Redis: any program on this machine can connect as that user")
 	}
 }
 
@@ -74,10 +75,10 @@ func (c *converter) convertBind() (line *Line, host string) {
 		line.judge(NotPossible, alwaysTCP)
 		return line, "127.0.0.1"
 	case len(others) > 0:
-		line.judge(NotPossible, "VegaDB listens on one address, such as %s; 0.0.0.0 would include %s",
+		line.judge(NotPossible, "VegaDB listens on a single address, such as %s; 0.0.0.0 would also cover %s",
 			host, strings.Join(others, ", "))
 	default:
-		line.judge(Taken, "addr has the host %s", host)
+		line.judge(Taken, "addr uses host %s", host)
 	}
 	return line, host
 }
@@ -90,26 +91,26 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 	tlsLine, secure := c.port("tls-port", "")
 	switch {
 	case secure != "":
-		tlsLine.judge(Taken, "addr has the port %s", secure)
+		tlsLine.judge(Taken, "addr uses port %s", secure)
 		// The server must fail to start even if the plaintext port is only implied by Redis's
 		// default.
 		if c.serving && plainLine == nil {
 			plainLine = tlsLine
 		}
 		if plain == "" {
-			plainLine.judge(NotNeeded, "with TLS, all ports need it")
+			plainLine.judge(NotNeeded, "when TLS is enabled, all ports require it")
 		} else {
 			plainLine.judge(NotPossible,
-				"VegaDB has one client port: set port 0, and move these clients to port %s, "+
-					"where tls-optional can admit them without TLS", secure)
-			c.warn("Redis has the port %s without TLS, and VegaDB only %s with TLS", plain, secure)
+				"VegaDB has a single client port: set port 0 and move these clients to port %s, where "+
+					"tls-optional can admit them without TLS", secure)
+			c.warn("Redis listens on port %s without TLS, but VegaDB listens only on port %s with TLS", plain, secure)
 		}
 		return secure, c.convertTLS()
 	case plain == "":
 		plainLine.judge(NotPossible, alwaysTCP)
-		c.warn("Redis has no TCP port, but VegaDB has: unix-socket-mode does not protect that")
+		c.warn("Redis has no TCP port, but VegaDB does, and unix-socket-mode does not protect it")
 	default:
-		plainLine.judge(Taken, "addr has the port %s", plain)
+		plainLine.judge(Taken, "addr uses port %s", plain)
 	}
 	for _, line := range c.Lines {
 		if strings.HasPrefix(line.Name, "tls-") {
@@ -158,18 +159,19 @@ func (c *converter) convertTLS() (needsCertificate bool) {
 	if line, user := c.text("tls-auth-clients-user", "off"); strings.EqualFold(user, "off") {
 		line.judge(NotNeeded, "it is off")
 	} else {
-		line.judge(NotPossible, "a certificate does not log a client in: the users need passwords")
+		line.judge(NotPossible, "a certificate does not authenticate a user: users need passwords")
 	}
 
 	authLine, mode := c.text("tls-auth-clients", "yes")
 	if strings.EqualFold(mode, "no") || strings.EqualFold(mode, "optional") {
 		for _, line := range []*Line{authLine, c.last("tls-ca-cert-file"), c.last("tls-ca-cert-dir")} {
-			line.judge(NotNeeded, "clients need no certificate")
+			line.judge(NotNeeded, "clients do not need a certificate")
 		}
 		return false
 	}
 	file("tls-ca-cert-file", "tls-client-ca", &s.TLSClientCA)
-	c.last("tls-ca-cert-dir").judge(NotPossible, "put the certificates into one file, and name it in tls-client-ca")
+	c.last("tls-ca-cert-dir").judge(NotPossible, "combine the certificates into one file, and set "+
+		"tls-client-ca to that file")
 	authLine.judge(Taken, "with tls-client-ca, clients need a certificate")
 	if s.TLSClientCA == "" {
 		// The server must fail to start even if the requirement is only implied by Redis's default.
@@ -177,7 +179,7 @@ func (c *converter) convertTLS() (needsCertificate bool) {
 			authLine = c.last("tls-port")
 		}
 		authLine.judge(NotPossible, "it needs tls-ca-cert-file, or tls-auth-clients no")
-		c.warn("clients need no certificate until you set tls-client-ca; meanwhile only loopback is open")
+		c.warn("clients do not need a certificate until you set tls-client-ca; until then, only loopback is open")
 	}
 	return true
 }

@@ -18,7 +18,7 @@ func (c *converter) load(path string) ([]byte, error) {
 	data, err := c.opts.ReadFile(path)
 	c.bytesRead += len(data) + 1
 	if err == nil && c.bytesRead > MaxBytes {
-		err = fmt.Errorf("%s: the files have more than %d MiB", path, MaxBytes>>20)
+		err = fmt.Errorf("%s: the configuration files exceed %d MiB in total", path, MaxBytes>>20)
 	}
 	return data, err
 }
@@ -63,7 +63,7 @@ func (c *converter) add(line *Line, depth int) error {
 // pattern matches no files.
 func (c *converter) include(line *Line, depth int) (err error) {
 	if depth == maxDepth {
-		return fmt.Errorf("%s: files include each other more than %d times", line.place(), maxDepth)
+		return fmt.Errorf("%s: includes are nested more than %d levels deep", line.place(), maxDepth)
 	}
 	paths := []string{c.path(c.value(line))}
 	if strings.ContainsAny(paths[0], "*?[") {
@@ -72,7 +72,7 @@ func (c *converter) include(line *Line, depth int) (err error) {
 			return fmt.Errorf("%s: %w", line.place(), err)
 		}
 	}
-	line.judge(Taken, "files that were read: %d", len(paths))
+	line.judge(Taken, "files read: %d", len(paths))
 	for _, path := range paths {
 		if err := c.read(path, depth+1); err != nil {
 			return err

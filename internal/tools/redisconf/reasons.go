@@ -9,7 +9,7 @@ import (
 
 const (
 	useCluster = "nodes replicate with Raft: start them with join (docs/cluster.md)"
-	useStderr  = "the log goes to standard error: let the service manager keep it"
+	useStderr  = "the log goes to standard error: let the service manager collect it"
 
 	fixedBloomDefaults = "BF.ADD has fixed defaults: create other filters with BF.RESERVE"
 )
@@ -17,27 +17,28 @@ const (
 // unsupported maps each directive that enables a feature missing from VegaDB to an explanation.
 // Such a directive is accepted only if it turns the feature off. The map must not be modified.
 var withoutCounterpart = map[string]string{
-	"replicaof":                  useCluster + "; vega-client follow copies a running Redis",
-	"slaveof":                    useCluster + "; vega-client follow copies a running Redis",
-	"cluster-enabled":            useCluster,
-	"min-replicas-to-write":      useCluster + "; each write then waits for a majority",
-	"min-slaves-to-write":        useCluster + "; each write then waits for a majority",
-	"sentinel":                   "every node answers as a sentinel: see the setting sentinel-names",
-	"daemonize":                  "VegaDB stays in the foreground: remove the setting, and use a service manager such as systemd",
-	"logfile":                    useStderr,
-	"syslog-enabled":             useStderr,
-	"unixsocketgroup":            "the socket has the group of the process, or of a directory with the setgid bit",
-	"enable-debug-command":       "there is no DEBUG",
-	"enable-module-command":      "VegaDB loads no modules",
+	"replicaof":             useCluster + "; vega-client follow copies a running Redis",
+	"slaveof":               useCluster + "; vega-client follow copies a running Redis",
+	"cluster-enabled":       useCluster,
+	"min-replicas-to-write": useCluster + "; each write then waits for a majority",
+	"min-slaves-to-write":   useCluster + "; each write then waits for a majority",
+	"sentinel":              "every node acts as a sentinel: see the sentinel-names setting",
+	"daemonize":             "VegaDB stays in the foreground: remove the setting, and use a service manager such as systemd",
+	"logfile":               useStderr,
+	"syslog-enabled":        useStderr,
+	"unixsocketgroup": "the socket belongs to the process's group, or to the directory's group " +
+		"if its setgid bit is set",
+	"enable-debug-command":       "the DEBUG command is not supported",
+	"enable-module-command":      "VegaDB does not load modules",
 	"import-mode":                "keys always expire; vega-client follow copies a running server",
-	"cluster-slot-stats-enabled": "CLUSTER SLOT-STATS has only key-count",
+	"cluster-slot-stats-enabled": "CLUSTER SLOT-STATS reports only key-count",
 	"tls-key-file-pass":          "the key must not be encrypted",
-	"tls-ciphers":                "VegaDB uses the secure ciphers of Go",
-	"tls-ciphersuites":           "VegaDB uses the secure ciphers of Go",
-	"gopher-enabled":             "VegaDB has no Gopher protocol",
-	"lua-enable-deprecated-api":  "scripts have only the default functions of Lua",
-	"lua-enable-insecure-api":    "scripts have only the default functions of Lua",
-	"rdma-port":                  "VegaDB has no RDMA",
+	"tls-ciphers":                "VegaDB uses Go's secure cipher suites",
+	"tls-ciphersuites":           "VegaDB uses Go's secure cipher suites",
+	"gopher-enabled":             "VegaDB does not support the Gopher protocol",
+	"lua-enable-deprecated-api":  "scripts can use only the default Lua functions",
+	"lua-enable-insecure-api":    "scripts can use only the default Lua functions",
+	"rdma-port":                  "VegaDB does not support RDMA",
 	"mptcp":                      "there is no setting for Multipath TCP",
 }
 
@@ -77,19 +78,19 @@ var unneeded = []struct{ reason, names string }{
 		aof-use-rdb-preamble aof_rewrite_cpulist no-appendfsync-on-rewrite rdb-del-sync-files
 		rdb-key-save-delay rdb-save-incremental-fsync rdb-version-check rdbchecksum rdbcompression
 		shutdown-on-sigint shutdown-on-sigterm`},
-	{"it is for the process of Redis", `
+	{"it is specific to the Redis process", `
 		always-show-logo bgsave-cpulist bgsave_cpulist bio-cpulist bio_cpulist crash-log-enabled
 		crash-memcheck-enabled disable-thp ignore-warnings log-timestamp-format oom-score-adj
 		oom-score-adj-values pidfile proc-title-template server-cpulist server_cpulist set-proc-title
 		socket-mark-id supervised syslog-facility syslog-ident`},
-	{"the log has no values", "hide-user-data-from-log"},
+	{"the log does not contain values", "hide-user-data-from-log"},
 	{"by default, half of the CPUs serve connections (io-threads)", `
 		io-threads io-threads-always-active io-threads-do-reads`},
-	{"a slow script blocks no other client", "busy-reply-threshold lua-time-limit"},
-	{"the limit of the system applies (net.core.somaxconn)", "tcp-backlog"},
+	{"a slow script does not block other clients", "busy-reply-threshold lua-time-limit"},
+	{"the system limit applies (net.core.somaxconn)", "tcp-backlog"},
 	{"buffer-limit bounds the memory of all clients", "maxmemory-clients"},
-	{"CONFIG SET cannot change the paths of files", "enable-protected-configs"},
-	{"VegaDB always answers as Redis", "extended-redis-compatibility"},
+	{"CONFIG SET cannot change file paths", "enable-protected-configs"},
+	{"VegaDB always identifies itself as Redis", "extended-redis-compatibility"},
 	{"SORT compares bytes", "locale-collate"},
 	{"VegaDB's statistics are always on, and have fixed limits", `
 		key-memory-histograms latency-tracking-info-percentiles slowlog-entry-max-argc
@@ -136,7 +137,7 @@ const severalValues = `
 func listed(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
 
 const (
-	tuning  = "it tunes the data structures or algorithms of Redis"
+	tuning  = "it tunes Redis's data structures or algorithms"
 	unknown = "neither Redis nor Valkey has such a setting"
 )
 

@@ -22,7 +22,7 @@ func (c *converter) convertUsers() (open bool) {
 	passwordLine, password := c.text("requirepass", "")
 	if c.serving && passwordLine != nil { // the server applies it to the users itself
 		c.Settings.RequirePass = password
-		passwordLine.judge(Taken, "it is the password of default")
+		passwordLine.judge(Taken, "it is the default user's password")
 		passwordLine = nil
 		password = ""
 	}
@@ -36,7 +36,7 @@ func (c *converter) convertUsers() (open bool) {
 	seen := map[string]bool{}
 	for _, line := range lines {
 		if len(line.args) == 0 || seen[line.args[0]] {
-			c.fail(line, "needs a name that no other line has")
+			c.fail(line, "needs a unique name")
 			continue
 		}
 		seen[line.args[0]] = true
@@ -59,9 +59,9 @@ func (c *converter) convertUsers() (open bool) {
 	case password == "":
 		passwordLine.judge(NotNeeded, "it is empty")
 	case !open:
-		passwordLine.judge(NotNeeded, "the rules of the user default replace it, as in Redis")
+		passwordLine.judge(NotNeeded, "the default user's rules override it, as in Redis")
 	default:
-		passwordLine.judge(Taken, "its hash is the password of default in %s", c.opts.UsersFile)
+		passwordLine.judge(Taken, "its hash is stored as the default user's password in %s", c.opts.UsersFile)
 		open = false
 	}
 	return open
@@ -139,10 +139,10 @@ func (c *converter) convertRenames() (forbidden []string) {
 			line.judge(Taken, "every user gets the rule -%s", name)
 		case c.serving:
 			line.judge(NotPossible,
-				`commands have no second names: rename %s to "", or restrict it with ACL rules`, name)
+				`commands cannot be given another name: rename %s to "", or restrict it with ACL rules`, name)
 		default:
-			line.judge(Taken, "every user gets the rule -%s; there are no second names, so give +%[1]s to a user "+
-				"for those who know the new one", name)
+			line.judge(Taken, "every user gets the rule -%s; commands cannot be given another name, so "+
+				"grant +%[1]s to a separate user for the clients that used the new name", name)
 		}
 		forbidden = append(forbidden, "-"+name)
 	}

@@ -96,7 +96,7 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 	began := time.Now()
 	err = within(ctx, limit, func(ctx context.Context) error {
 		if _, err := adminAll(ctx, source, on); err != nil {
-			return fmt.Errorf("stop the writes of the source: %w", err)
+			return fmt.Errorf("stop writes on the source: %w", err)
 		}
 		if err := copyVersionOffset(ctx, source, standby); err != nil {
 			return err
@@ -109,8 +109,8 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 	}
 	p, err := Promote(ctx, standby, false)
 	if err != nil {
-		return 0, fmt.Errorf("the source refuses writes now, and the standby has them all: "+
-			"end the switch with vega-client promote: %w", err)
+		return 0, fmt.Errorf("the source now rejects writes, and the standby has caught up: complete the "+
+			"switch with vega-client promote: %w", err)
 	}
 	// Copy the new offset back in case the old source is later promoted without a new copy. Errors
 	// can be ignored because a new copy would also transfer the offset.
@@ -131,7 +131,8 @@ type switcher struct {
 	target  *target
 }
 
-var errBehind = errors.New("the standby has not caught up in time: does vega-client follow run, and what does it print?")
+var errBehind = errors.New("the standby has not caught up in time: check that vega-client follow is " +
+	"running, and look at its output")
 
 // catchUp waits until the standby has all the writes and libraries that the source has now.
 func (s *switcher) catchUp(ctx context.Context) error {
@@ -181,10 +182,10 @@ func (s *switcher) reopen(ctx context.Context) error {
 		return err
 	})
 	if err == nil && role.Standby == nil {
-		return errors.New("the standby was promoted meanwhile, so the source goes on refusing writes")
+		return errors.New("the standby was promoted during the switch, so the source continues to reject writes")
 	}
 	if _, err := admin(ctx, s.source, wire.AdminRequest{Value: off}); err != nil {
-		return fmt.Errorf("the source may refuse writes now: run vega-client promote there: %w", err)
+		return fmt.Errorf("the source may still be rejecting writes: run vega-client promote on it: %w", err)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (t *target) raiseVersions(ctx context.Context) error {
 		_, err = loader.Announce(ctx, t.db, "promote", offset.Next(index, age))
 	}
 	if err != nil {
-		return fmt.Errorf("raise the versions of keys: %w", err)
+		return fmt.Errorf("raise the key versions: %w", err)
 	}
 	return nil
 }

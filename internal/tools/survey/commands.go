@@ -22,7 +22,7 @@ var different = map[string]string{
 	"monitor":         "shows the commands of one node",
 	"client|pause":    "pauses the Redis clients of all nodes and routers, but no native clients",
 	"slowlog|get":     "shows values only if slowlog-log-slower-than is below 100000",
-	"swapdb":          "is refused in transactions, in scripts and at the Redis Cluster port",
+	"swapdb":          "is rejected in transactions, in scripts and on the Redis Cluster port",
 }
 
 // renamed reports commands that the migration depends on and that rename-command has renamed or
@@ -31,7 +31,8 @@ func (s *survey) renamed() error {
 	if s.info["vegadb_version"] != "" {
 		return nil // VegaDB does not rename commands, and is followed without PSYNC
 	}
-	const skipped, needed = "follow cannot repeat it under another name, and the switch-over is refused after it",
+	const skipped, needed = "follow cannot replay it under another name, and the switch-over is rejected " +
+		"once it has been used",
 		"follow or the switch-over needs it"
 	for _, c := range [][2]string{{"flushall", skipped}, {"flushdb", skipped}, {"swapdb", skipped}, {"config",
 		needed}, {"client", needed}, {"dump", needed}, {"psync", "the server cannot be followed, so load its snapshot (docs/migrate.md)"}} {
@@ -84,7 +85,7 @@ func (s *survey) commands() (used []string) {
 			known++
 		}
 	}
-	s.works("%d of the commands that were used since the start", known)
+	s.works("%d of the commands used since startup", known)
 	return used
 }
 

@@ -25,14 +25,14 @@ func (s *survey) options(commands []string) error {
 	for _, name := range commands {
 		docs, err := s.c.Do("COMMAND", "DOCS", name)
 		if err != nil {
-			return fmt.Errorf("options of commands (%w)", err)
+			return fmt.Errorf("command options (%w)", err)
 		}
 		lacking := lackingOptions(docs, types.Table().Find(name).Args)
 		if s.info["valkey_version"] != "" && slices.Contains(fieldExpiries, name) {
 			lacking = append(lacking, "two conditions, such as XX GT")
 		}
 		if len(lacking) > 0 {
-			s.differs("%s is refused with %s: check whether your applications use that",
+			s.differs("%s is rejected with %s: check whether your applications use that",
 				displayName(name), strings.Join(lacking, " or "))
 		}
 	}

@@ -28,7 +28,7 @@ func TestLackingOptions_AreFoundAtAnyDepth(t *testing.T) {
 		list("name", "seconds", "token", "EX"),
 	)))
 	if got := lackingOptions(docs, types.Table().Find("set").Args); !slices.Equal(got, []string{"IFOLDER"}) {
-		t.Errorf("lackingOptions(SET) = %q, want only IFOLDER", got)
+		t.Errorf("unsupportedOptions(SET) = %q, want only IFOLDER", got)
 	}
 }
 
@@ -40,6 +40,6 @@ func TestOptions_OfSubcommandsAreNotThoseOfTheirCommand(t *testing.T) {
 	field := func(name string, v resp.Value) resp.Value { return resp.Value{Elements: []resp.Value{word(name), v}} }
 	list := field("command|list", field("token", word("FILTERBY")))
 	if got := lackingOptions(field("command", field("subcommands", list)), nil); len(got) != 0 {
-		t.Errorf("lackingOptions() = %q, want none of a subcommand", got)
+		t.Errorf("unsupportedOptions() = %q, want subcommand options to be ignored", got)
 	}
 }

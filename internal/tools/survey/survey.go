@@ -86,8 +86,8 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 	r.Memory = s.number("used_memory_dataset")
 	s.databases()
 	if err := c.CheckFollowable(); redis.IsPermanent(err) {
-		s.missing("the server cannot be followed: %v; "+
-			"docs/migrate.md says what follow needs, and how to load a snapshot instead", err)
+		s.missing("the server cannot be followed: %v; see docs/migrate.md for what follow requires, and "+
+			"for how to load a snapshot instead", err)
 	}
 	used := s.commands()
 	s.role()
@@ -137,7 +137,7 @@ func (s *survey) databases() {
 		}
 		used++
 		if db >= database.Count {
-			s.missing("database %d has %d keys, and VegaDB has the databases 0 to %d", db, keys, database.Count-1)
+			s.missing("database %d has %d keys, but VegaDB has only databases 0 to %d", db, keys, database.Count-1)
 		}
 	}
 	// Kvrocks counts its keys only on request, and reports zero or a stale count until then.
@@ -147,7 +147,7 @@ func (s *survey) databases() {
 		s.report.Keys = -1
 	}
 	if used > 1 {
-		s.works("%d databases; only the first one at the Redis Cluster port", used)
+		s.works("%d databases; the Redis Cluster port serves only the first", used)
 	}
 }
 
@@ -169,9 +169,11 @@ func (s *survey) modules() error {
 		switch name {
 		case "ReJSON", "bf":
 		case "search":
-			s.differs("search indexes are not copied, so send their FT.CREATE to VegaDB; it lacks some FT.* commands")
+			s.differs("search indexes are not copied, so recreate them in VegaDB with FT.CREATE; some FT.* " +
+				"commands are not supported")
 		default:
-			s.differs("VegaDB lacks the module %s; this matters only if you use its commands or values", name)
+			s.differs("VegaDB does not support the module %s; this matters only if you use its "+
+				"commands or values", name)
 		}
 	}
 	return nil
@@ -197,7 +199,8 @@ func (s *survey) users() error {
 		return fmt.Errorf("users (%w)", err)
 	}
 	if n := len(answer.Elements); n > 1 {
-		s.differs("%d users: they are not copied. vega-server config --from converts them with the configuration", n)
+		s.differs("%d users: they are not copied, but vega-server config --from converts them along with "+
+			"the configuration", n)
 	}
 	return nil
 }
@@ -217,14 +220,14 @@ func (s *survey) settings() error {
 		},
 		"appendonly": func(value string) {
 			if value != "yes" {
-				s.differs("the old server keeps snapshots only. VegaDB waits for the " +
-					"disk before it confirms a write; fsync everysec or never is faster")
+				s.differs("the old server keeps snapshots only. VegaDB syncs each write to disk before " +
+					"acknowledging it; fsync everysec or never is faster")
 			}
 		},
 	} {
 		value, err := s.c.Setting(name)
 		if err != nil {
-			return fmt.Errorf("settings, also the defaults of Bloom filters (%w)", err)
+			return fmt.Errorf("settings, including the Bloom filter defaults (%w)", err)
 		}
 		look(value)
 	}

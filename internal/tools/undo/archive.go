@@ -79,11 +79,11 @@ func (p *Plan) Describe() string {
 	case !limited && p.Time.IsZero():
 		return "the state at the beginning"
 	case !limited:
-		return "the state after the write of " + archive.FormatTime(p.Time.UnixMilli())
+		return "the state after the write at " + archive.FormatTime(p.Time.UnixMilli())
 	case moment.UnixMilli() == 0:
-		return "a state that may lack any write of some partitions"
+		return "a state in which some partitions may be missing any of their writes"
 	}
-	text := "the state of " + archive.FormatTime(moment.UnixMilli()) + " (the last moment that all partitions have"
+	text := "the state as of " + archive.FormatTime(moment.UnixMilli()) + " (the last moment that all partitions have"
 	if p.Time.After(moment) {
 		text += "; some have later writes, up to " + archive.FormatTime(p.Time.UnixMilli())
 	}
@@ -126,7 +126,7 @@ func (p *Plan) lagWarning() string {
 		return ""
 	}
 	return fmt.Sprintf("writes from %s on may be left out: the partitions %v end long before the others, "+
-		"because their uploads have failed, or their objects are lost", archive.FormatTime(moment.UnixMilli()), behind)
+		"because their uploads failed or their objects were lost", archive.FormatTime(moment.UnixMilli()), behind)
 }
 
 // BaseSize returns the total number of entries and bytes in the plan's base snapshots. The plan

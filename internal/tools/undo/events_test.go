@@ -15,7 +15,7 @@ func TestEvents_AFlushWhoseRequestIsLostHasNoUser(t *testing.T) {
 		{ID: 2, Time: time.UnixMilli(5000), Command: "FLUSHALL"},
 	})
 	if len(events) != 2 || events[0].User != "" || events[1].User != "bob" {
-		t.Errorf("the events are %+v", events)
+		t.Errorf("withUsers() = %+v, want two events, the first without a user and the second by bob", events)
 	}
 }
 
@@ -24,7 +24,7 @@ func TestEvents_AFailedFlushIsNoEvent(t *testing.T) {
 	past.Requests = []changelog.Request{{Time: 999, Command: "FLUSHALL", User: "ann"}, {Time: 2000, Command: "FLUSHALL"}}
 	events := past.withUsers([]Event{{ID: 1, Time: time.UnixMilli(1000), Command: "FLUSHALL"}})
 	if len(events) != 1 || events[0].User != "ann" {
-		t.Errorf("the events are %+v", events)
+		t.Errorf("withUsers() = %+v, want one event, by ann", events)
 	}
 }
 
@@ -39,6 +39,8 @@ func TestEvents_AGapDoesNotStopTheRepetitionOfAnUndo(t *testing.T) {
 	held := p.isRepeated(event)
 	p.Requests = []changelog.Request{{Time: 2000}}
 	if flushedAgain := p.isRepeated(event); before || !held || flushedAgain {
-		t.Errorf("without a hold: %v, with one: %v, after another flush: %v", before, held, flushedAgain)
+		t.Errorf("isRepeated() = %v without a hold, %v with a hold, %v after another flush; want "+
+			"false, true, false",
+			before, held, flushedAgain)
 	}
 }

@@ -25,7 +25,7 @@ func (k Key) Stored() []byte { return database.AppendKey(nil, k.Database, []byte
 // topologyPause is the polling interval while waiting for the topology to reflect the latest split.
 const topologyPause = 100 * time.Millisecond
 
-var errNoLeader = errors.New("no leader answers: see vega-client cluster status")
+var errNoLeader = errors.New("no leader is responding: see vega-client cluster status")
 
 // endOf returns the end of a partition's log. It waits long enough for a failover, but gives up if
 // the partition has lost its quorum.

@@ -35,7 +35,7 @@ func (l loading) Add(ctx context.Context, _ int, _ uint64, entries snapshot.Sour
 	for some := entries.Next(nil); len(some) > 0; some = entries.Next(some) {
 		for i := range some {
 			if kind := some[i].Kind; types.Table().TypeOf(kind) == nil {
-				return fmt.Errorf("this program does not know values of type %d: use a newer version", kind)
+				return fmt.Errorf("this binary does not support values of type %d: use a newer version", kind)
 			}
 		}
 		if err := l.sink(some); err != nil {

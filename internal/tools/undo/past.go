@@ -91,7 +91,7 @@ func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err e
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); {
 			var one changelog.Inventory
 			if err := in.Decode(&one); err != nil {
-				return all, fmt.Errorf("the list of a node's change log: %w", err)
+				return all, fmt.Errorf("decode a node's change log inventory: %w", err)
 			}
 			all.ClusterID = one.ClusterID
 			all.Roots = min(one.Roots, changelog.MaxPartitions)

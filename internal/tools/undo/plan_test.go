@@ -103,7 +103,7 @@ func (c planCase) check(t *testing.T, past *Past, target Target) {
 		t.Fatalf("Plan() failed: %v", err)
 	}
 	if got := plan.Cut.Text(""); got != c.wantCut {
-		t.Errorf("Plan() has the cut %s, want %s", got, c.wantCut)
+		t.Errorf("Plan().Cut = %s, want %s", got, c.wantCut)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 	flush := changelog.Batch{ID: changelog.BatchID{Epoch: 1, Counter: 6}, Members: ofCluster.Members}
 
 	for name, c := range map[string]planCase{
-		"a base snapshot has a part of a batch that ends much later": {
+		"base snapshot includes part of a batch that finishes much later": {
 			roots: 2,
 			logs: [][]*changelog.Record{
 				{writeAt(1), partAt(2, ofCluster), writeAt(15)},
@@ -131,7 +131,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 			lastBatch: id,
 			wantCut:   "/0:1,1:1",
 		},
-		"the same on a single node": {
+		"base snapshot includes part of a later batch on a single node": {
 			roots: 2,
 			logs: [][]*changelog.Record{
 				{writeAt(1), partAt(20, ofNode)},
@@ -140,7 +140,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 			bases:   []baseAt{{partition: 0, index: 2, second: 20}},
 			wantCut: "/0:1,1:1",
 		},
-		"the same after the clock was set back": {
+		"base snapshot includes part of a later batch after a backward clock jump": {
 			roots: 2,
 			logs: [][]*changelog.Record{
 				{writeAt(50), partAt(52, ofNode), writeAt(19)},
@@ -149,7 +149,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 			bases:   []baseAt{{partition: 0, index: 3, second: 19}},
 			wantCut: "/0:0,1:0",
 		},
-		"a partition without a base snapshot has only read in a later batch": {
+		"partition without a base snapshot only reads in a later batch": {
 			roots: 2,
 			logs: [][]*changelog.Record{
 				{writeAt(1), partAt(30, ofCluster)},
@@ -182,7 +182,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 			lastBatch: flush.ID,
 			wantCut:   "/0:1,1:1",
 		},
-		"a child's clock is behind its split": {
+		"child's clock is behind the time of its split": {
 			roots: 1,
 			logs: [][]*changelog.Record{
 				{writeAt(1), splitAt(21)},

@@ -74,7 +74,7 @@ func (r *replay) loadBase(ctx context.Context, base changelog.BaseSnapshot) erro
 	}
 	_, err = snapshot.LoadFiltered(f, wantsLarge, func(m snapshot.Meta) (snapshot.Sink, error) {
 		if int(m.Group) != base.Partition+1 || m.Index != base.Index {
-			return nil, fmt.Errorf("%s has partition %d at index %d", f.Name(), int(m.Group)-1, m.Index)
+			return nil, fmt.Errorf("%s is a snapshot of partition %d at index %d", f.Name(), int(m.Group)-1, m.Index)
 		}
 		r.now = m.Timestamp
 		r.table.SetTime(r.now)

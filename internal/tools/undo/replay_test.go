@@ -68,7 +68,7 @@ func (j *journal) do(lines ...string) {
 				args[at] = bytes.Repeat([]byte("x"), 8<<20)
 			}
 			if reply := j.Run(args); reply[0] == '-' {
-				j.t.Fatalf("%s returned %q", line, reply)
+				j.t.Fatalf("%s = %q, want no error", line, reply)
 			}
 		}
 	}, 0)
@@ -158,7 +158,7 @@ func (j *journal) replay(only Selection, free func() int64) error {
 		return err
 	}
 	if got, want := j.contents(table, only), j.contents(j.Data, only); !maps.Equal(got, want) {
-		return fmt.Errorf("the replay has the keys %q, want %q", got, want)
+		return fmt.Errorf("replayed keys = %q, want %q", got, want)
 	}
 	return nil
 }
@@ -250,17 +250,19 @@ func TestReplay_LoadsOnlyWhatTheResultDependsOn(t *testing.T) {
 		needsBig bool
 	}{
 		{"another key in the snapshot", key, []string{"SET big HUGE", "SET k 1", "snapshot", "INCR k"}, false},
-		{"others in the same record", key, []string{"SET k 1; SET big HUGE; RPUSH list a HUGE b; APPEND k 2"}, false},
+		{"other keys in the same record",
+			key, []string{"SET k 1; SET big HUGE; RPUSH list a HUGE b; APPEND k 2"}, false},
 		{"the same name in another database", key, []string{"SET " + inOne + " HUGE", "SET k 1"}, false},
 		{"an overwritten value", key, []string{"SET k HUGE", "snapshot", "APPEND k 1", "SET k 1"}, false},
 		{"an overwritten source", key, []string{"SET a HUGE", "COPY a k", "SET b 1", "RENAME b k"}, false},
-		{"a reader of the key", key, []string{"SET k 1", "SET big HUGE", "BITOP OR both k big"}, false},
+		{"a command that only reads the key", key, []string{"SET k 1", "SET big HUGE", "BITOP OR both k big"}, false},
 		{"a source", key, []string{"RPUSH big HUGE 1", "snapshot", "RPOPLPUSH big a", "RENAME a k"}, true},
 		{"another database", Selection{Databases: []int{1}}, []string{"SET big HUGE", "SET " + inOne + " 1"}, false},
 		{"flushed keys", Selection{}, []string{"SET big HUGE", "snapshot", "flush", "SET k 1"}, false},
 		{"expired", Selection{}, []string{"SET a HUGE PX 9", "snapshot", "SET b HUGE PX 9", "wait", "SET k 1"}, false},
-		{"a key that was kept alive", Selection{}, []string{"SET a HUGE PX 9", "PERSIST a", "wait", "SET k 1"}, true},
-		{"a separate expiry", Selection{}, []string{"SET a HUGE", "PEXPIRE a 9", "wait", "SET k 1"}, false},
+		{"a key that was made persistent",
+			Selection{}, []string{"SET a HUGE PX 9", "PERSIST a", "wait", "SET k 1"}, true},
+		{"an expiry in a later record", Selection{}, []string{"SET a HUGE", "PEXPIRE a 9", "wait", "SET k 1"}, false},
 		{"an expiry in the same record", Selection{}, []string{"HSET a f HUGE; PEXPIRE a 9", "wait", "SET k 1"}, false},
 		{"renewed", Selection{ExpiredBy: 1 << 62}, []string{"SET a HUGE", "snapshot", "EXPIRE a 5", "EXPIRE a 9"}, false},
 		{"a canceled expiry", Selection{}, []string{"SET a HUGE; PEXPIRE a 9; PERSIST a", "wait", "SET k 1"}, true},
@@ -281,10 +283,10 @@ func TestReplay_LoadsOnlyWhatTheResultDependsOn(t *testing.T) {
 			}
 		}
 		if err := j.replay(c.only, nil); err != nil {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: replay failed: %v", c.name, err)
 		}
 		if err := j.replay(c.only, func() int64 { return 0 }); errors.Is(err, ErrMemory) != c.needsBig {
-			t.Errorf("%s: without free memory, the error is %v, want ErrMemory: %v", c.name, err, c.needsBig)
+			t.Errorf("%s: replay without free memory = %v, want ErrMemory: %v", c.name, err, c.needsBig)
 		}
 	}
 }
@@ -301,7 +303,8 @@ func TestReplay_FreesKeysAsTheyExpire(t *testing.T) {
 		}
 		fits := ttl == "5"
 		if err := j.replay(Selection{}, func() int64 { return 0 }); (err == nil) != fits {
-			t.Errorf("with 4 MB of keys that live for %s ms and no free memory, the error is %v", ttl, err)
+			t.Errorf("replay of 4 MB of keys with a TTL of %s ms and no free memory = %v, want success: %v",
+				ttl, err, fits)
 		}
 	}
 }

@@ -216,8 +216,9 @@ func (w *writer) checkStandby(table *store.Table) error {
 		return nil
 	}
 	ahead := time.Duration(state.CompleteMs-w.target.time) * time.Millisecond
-	return fmt.Errorf("the times in the change log of a standby are early, so this state has writes of %v after the "+
-		"target: use --before, an earlier time, or the change log of the source", ahead.Round(time.Millisecond))
+	return fmt.Errorf("the times in a standby's change log are earlier than its source's, so this state "+
+		"includes writes from %v after the target: use --before, an earlier time, or the source's change log",
+		ahead.Round(time.Millisecond))
 }
 
 // filtered is a table view that returns only the entries accepted by keeps.

@@ -233,11 +233,11 @@ func (c *caller) verify(op *Op) {
 	switch {
 	case !op.Found:
 		if op.least > 0 {
-			c.run.violations.add("%s: not found, although a write of it was acknowledged (version %d)",
+			c.run.violations.add("%s: key not found, although a write to it was acknowledged (version %d)",
 				op.Key, op.least)
 		}
 	case op.Version != 0 && op.Version < op.least:
-		c.run.violations.add("%s: has version %d, although a write of it was acknowledged with version %d",
+		c.run.violations.add("%s: read returned version %d, although a write was acknowledged with version %d",
 			op.Key, op.Version, op.least)
 	default:
 		// A record that this run has not written may hold any value.

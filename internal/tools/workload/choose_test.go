@@ -30,7 +30,7 @@ func TestZipfian_RanksFollowZipfsLaw(t *testing.T) {
 	// fixed, so the test cannot fail by chance, and a margin of six standard deviations allows the
 	// seed to be changed.
 	if chi2 > 999+6*45 {
-		t.Fatalf("χ² = %.0f for 999 degrees of freedom", chi2)
+		t.Fatalf("χ² = %.0f, want at most 1269 for 999 degrees of freedom", chi2)
 	}
 }
 
@@ -42,7 +42,7 @@ func TestZipfian_IsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
 		for range draws {
 			rank := drawZipf(rng, n)
 			if rank < 0 || rank >= n {
-				t.Fatalf("rank %d of %d", rank, n)
+				t.Fatalf("drawZipf() = %d, want a rank in [0, %d)", rank, n)
 			}
 			if rank == 0 {
 				first++
@@ -61,7 +61,7 @@ func TestZipfian_IsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
 		}
 		got, want := float64(first)/draws, 1/sum
 		if math.Abs(got-want) > 6*math.Sqrt(want*(1-want)/draws)+1e-9 {
-			t.Errorf("n = %d: the first rank got %.4f of the draws, want %.4f", n, got, want)
+			t.Errorf("n = %d: frequency of rank 0 = %.4f, want %.4f", n, got, want)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestPermutation_ReachesEveryRecordOnce(t *testing.T) {
 		for x := range n {
 			y := p.of(x)
 			if y < 0 || y >= n || seen[y] {
-				t.Fatalf("of(%d) = %d", x, y)
+				t.Fatalf("of(%d) = %d, want a value in [0, %d) that has not been returned before", x, y, n)
 			}
 			seen[y] = true
 		}
@@ -90,7 +90,7 @@ func TestPopularRecords_AreScattered(t *testing.T) {
 	}
 	for i, count := range tenths {
 		if count > 30 {
-			t.Errorf("%d of the hundred most popular records are in tenth %d", count, i)
+			t.Errorf("%d of the 100 most popular records are in decile %d, want at most 30", count, i)
 		}
 	}
 }
@@ -109,7 +109,8 @@ func TestLatest_PrefersTheNewest(t *testing.T) {
 		}
 	}
 	if newest < 10_000 || oldHalf > 15_000 || oldHalf == 0 {
-		t.Fatalf("the newest got %d, the older half %d of 100,000", newest, oldHalf)
+		t.Fatalf("in 100,000 draws, the newest record was chosen %d times and the older half %d times, "+
+			"want at least 10,000 and 1 to 15,000", newest, oldHalf)
 	}
 }
 
@@ -121,7 +122,7 @@ func TestUniform_IsFlat(t *testing.T) {
 	}
 	for i, count := range counts {
 		if count < 800 || count > 1200 {
-			t.Errorf("record %d got %d of 100,000", i, count)
+			t.Errorf("record %d was chosen %d times in 100,000 draws, want 800 to 1,200", i, count)
 		}
 	}
 }
@@ -145,13 +146,13 @@ func TestMixes_HaveTheProportionsOfYCSB(t *testing.T) {
 		for k := range kinds {
 			got := float64(counts[k]) / draws
 			if math.Abs(got-want[k]) > 0.01 || (want[k] == 0) != (counts[k] == 0) {
-				t.Errorf("mix %s: %s has a share of %.3f, want %.3f", name, k, got, want[k])
+				t.Errorf("mix %s: share of %s = %.3f, want %.3f", name, k, got, want[k])
 			}
 		}
 	}
 	for _, bad := range []string{"", "g", "read", "read=x", "reed=1", "read=0", "read=-1,update=2", "read=NaN", "read=Inf"} {
 		if _, err := ParseMix(bad); err == nil {
-			t.Errorf("ParseMix(%q) succeeded", bad)
+			t.Errorf("ParseMix(%q) succeeded, want an error", bad)
 		}
 	}
 }

@@ -93,9 +93,9 @@ func (c *Config) complete() error {
 	case c.Batch > 1 && c.Mix.has(Scan):
 		return errors.New("scans cannot be batched")
 	case c.Rate < 0:
-		return errors.New("the rate may not be negative")
+		return errors.New("the rate must not be negative")
 	case c.Verify && c.ValueSizes.Min < checksumBytes:
-		return fmt.Errorf("values need at least %d bytes to carry the checksums of a verification", checksumBytes)
+		return fmt.Errorf("verification requires values of at least %d bytes to hold the checksums", checksumBytes)
 	}
 	return nil
 }

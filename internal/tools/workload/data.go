@@ -107,13 +107,13 @@ func (v *values) next(key []byte) []byte {
 // check returns an error if value is corrupt or was written for a different key.
 func (v *values) check(key, value []byte) error {
 	if len(value) < checksumBytes {
-		return fmt.Errorf("a value of %d bytes cannot carry its checksum", len(value))
+		return fmt.Errorf("a value of %d bytes is too short to hold the checksums", len(value))
 	}
 	if binary.LittleEndian.Uint32(value) != crc32.Checksum(key, castagnoli) {
 		return errors.New("the value belongs to another key")
 	}
 	if binary.LittleEndian.Uint32(value[4:]) != crc32.Checksum(value[checksumBytes:], castagnoli) {
-		return errors.New("the value's bytes do not match their checksum")
+		return errors.New("the value does not match its checksum")
 	}
 	return nil
 }

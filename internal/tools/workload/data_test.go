@@ -13,13 +13,13 @@ import (
 
 func TestKeys_AreDistinctAndHaveTheRequestedSize(t *testing.T) {
 	if got := string(appendKey(nil, 42, 16)); got != "user000000000042" {
-		t.Fatal(got)
+		t.Fatalf("key of record 42 with size 16 = %q, want user000000000042", got)
 	}
 	if got := string(appendKey(nil, 123456, 6)); got != "user123456" {
-		t.Fatal(got)
+		t.Fatalf("key of record 123456 with size 6 = %q, want user123456", got)
 	}
 	if got := newReport(&Config{Records: 1001, KeySize: 5}).Settings.KeySize; got != len("user1000") {
-		t.Errorf("the report of 1001 records has the key size %d, want that of user1000", got)
+		t.Errorf("reported key size for 1001 records = %d, want 8, the length of user1000", got)
 	}
 }
 
@@ -32,7 +32,7 @@ func TestSizes_Parse(t *testing.T) {
 	}
 	for _, bad := range []string{"", "x", "-1", "5-4", "1-", "99999999999"} {
 		if _, err := ParseSizes(bad); err == nil {
-			t.Errorf("ParseSizes(%q) succeeded", bad)
+			t.Errorf("ParseSizes(%q) succeeded, want an error", bad)
 		}
 	}
 }
@@ -48,11 +48,11 @@ func TestVerification_DetectsEveryChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		if v.check(append(bytes.Clone(key), 'x'), value) == nil {
-			t.Fatal("another key's value passed")
+			t.Fatal("check() accepted a value that was written for another key")
 		}
 		value[rapid.IntRange(0, len(value)-1).Draw(t, "at")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
 		if v.check(key, value) == nil {
-			t.Fatal("a changed value passed")
+			t.Fatal("check() accepted a value with a flipped bit")
 		}
 	})
 }
@@ -65,11 +65,11 @@ func TestRecords_BecomeVisibleInOrder(t *testing.T) {
 	r.finish(c)
 	r.finish(b)
 	if r.visible() != 10 {
-		t.Fatalf("visible %d while %d is not finished", r.visible(), a)
+		t.Fatalf("visible() = %d while record %d is unfinished, want 10", r.visible(), a)
 	}
 	r.finish(a)
 	if r.visible() != 13 || len(r.finished) != 0 {
-		t.Fatalf("visible %d, %d left over", r.visible(), len(r.finished))
+		t.Fatalf("visible() = %d with %d records pending, want 13 and 0", r.visible(), len(r.finished))
 	}
 }
 
@@ -85,10 +85,10 @@ func TestReceipts_KeepTheHighestVersion(t *testing.T) {
 	}
 	callers.Wait()
 	if got := r.least(receiptChunk + 7); got != 3999 {
-		t.Fatal(got)
+		t.Fatalf("least() = %d, want the highest acknowledged version, 3999", got)
 	}
 	if r.least(3) != 0 || r.least(receiptChunk*receiptChunks) != 0 {
-		t.Fatal("a record that was never written has a receipt")
+		t.Fatal("least() is nonzero for a record that was never written")
 	}
 	r.acknowledged(receiptChunk*receiptChunks, 1) // a record beyond the capacity is ignored
 }

@@ -76,13 +76,14 @@ func parseShares(s string) (Mix, error) {
 		validShare := err == nil && share >= 0 && !math.IsInf(share, 0) // NaN fails the comparison
 		if kind == kinds || !validShare {
 			return m, fmt.Errorf(
-				"workload %q: %q is not one of read, update, insert, scan, read-modify-write with a share", s, part)
+				"workload %q: %q must be KIND=SHARE, where KIND is read, update, insert, scan or "+
+					"read-modify-write", s, part)
 		}
 		m.Shares[kind] += share
 		sum += share
 	}
 	if sum <= 0 {
-		return m, fmt.Errorf("workload %q: the shares add up to nothing", s)
+		return m, fmt.Errorf("workload %q: at least one share must be greater than zero", s)
 	}
 	for k := range m.Shares {
 		m.Shares[k] /= sum

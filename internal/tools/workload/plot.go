@@ -41,7 +41,7 @@ func percentile(nines float64) float64 { return 100 * (1 - math.Pow(10, -nines))
 func latencyPanel(r *Report) chart.Panel {
 	p := chart.Panel{
 		Title:  "Latency",
-		XTitle: "requests answered at least as fast",
+		XTitle: "percentile of requests",
 		XTicks: []chart.Tick{{X: math.Log10(2), Label: "50 %"}},
 		Log:    true,
 		Format: func(ns float64) string { return time.Duration(math.Round(ns)).String() },
@@ -71,7 +71,7 @@ func latencyPanel(r *Report) chart.Panel {
 }
 
 func throughputPanel(r *Report) chart.Panel {
-	p := chart.Panel{Title: "Requests per second (grey: intervals with errors)"}
+	p := chart.Panel{Title: "Requests per second (gray: intervals with errors)"}
 	var line chart.Line
 	from := 0.0
 	// Draw each interval as a flat step at its mean rate.
@@ -103,7 +103,7 @@ func subtitle(r *Report) string {
 		parts = append(parts, fmt.Sprintf("pipelines of %d", s.Pipeline))
 	}
 	if s.Rate > 0 {
-		parts = append(parts, fmt.Sprintf("timetable of %s/s", status.Thousands(int64(s.Rate))))
+		parts = append(parts, fmt.Sprintf("target rate of %s/s", status.Thousands(int64(s.Rate))))
 	}
 	parts = append(parts, status.CountOf(s.Records, "record"), s.ValueSize+"-byte values", string(s.Distribution),
 		fmt.Sprintf("%.0f s", r.Run.Seconds))

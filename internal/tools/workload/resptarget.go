@@ -228,7 +228,7 @@ func (c *respConn) batchReply(ops []Op) error {
 		return nil
 	}
 	if reply.Kind != '*' || reply.N != int64(len(ops)) {
-		return fmt.Errorf("MGET of %d keys was answered with %s", len(ops), reply.Describe())
+		return fmt.Errorf("unexpected reply to MGET of %d keys: %s", len(ops), reply.Describe())
 	}
 	return c.singleReplies(ops)
 }
@@ -253,7 +253,7 @@ func (c *respConn) outcome(op *Op, reply *resp.Reply) error {
 // do can fetch their values.
 func (c *respConn) scanOutcome(op *Op, outer *resp.Reply) error {
 	if outer.Kind != '*' || outer.N != 2 {
-		return fmt.Errorf("SCAN was answered with %s", outer.Describe())
+		return fmt.Errorf("unexpected reply to SCAN: %s", outer.Describe())
 	}
 	var part resp.Reply
 	if err := c.conn.ReplyReader.Read(&part); err != nil {
@@ -264,7 +264,7 @@ func (c *respConn) scanOutcome(op *Op, outer *resp.Reply) error {
 		return err
 	}
 	if part.Kind != '*' {
-		return fmt.Errorf("SCAN was answered with %s for its keys", part.Describe())
+		return fmt.Errorf("unexpected key list in SCAN reply: %s", part.Describe())
 	}
 	op.Scanned = int(part.N)
 	for range part.N {

@@ -169,12 +169,14 @@ func TestRESP_MixesRunOverRESP(t *testing.T) {
 				t.Fatal(err)
 			}
 			if report.Run.Ops != 4000 || len(report.Run.Errors) != 0 || report.Violations.Count != 0 || report.Run.Misses != 0 {
-				t.Fatalf("%d requests, %v, %+v, %d misses", report.Run.Ops, report.Run.Errors, report.Violations, report.Run.Misses)
+				t.Fatalf("got %d requests, errors %v, violations %+v and %d misses; want 4000 requests and "+
+					"no errors, violations or misses",
+					report.Run.Ops, report.Run.Errors, report.Violations, report.Run.Misses)
 			}
 			server.mu.Lock()
 			defer server.mu.Unlock()
 			if want := cmpOr(c.connections, 6); server.accepted != want {
-				t.Fatalf("%d connections, want %d", server.accepted, want)
+				t.Fatalf("server accepted %d connections, want %d", server.accepted, want)
 			}
 		})
 	}
@@ -204,12 +206,13 @@ func TestRESP_ReconnectsAfterAnError(t *testing.T) {
 		ops = []Op{{Kind: Read, Key: []byte("k")}}
 		conn.Do(context.Background(), ops, false)
 		if ops[0].Err == nil {
-			t.Fatal("a read over a broken connection succeeded")
+			t.Fatal("read on a closed connection succeeded, want an error")
 		}
 		ops[0] = Op{Kind: Read, Key: []byte("k")}
 		conn.Do(context.Background(), ops, false)
 		if ops[0].Err != nil || string(ops[0].Got) != "v" {
-			t.Fatalf("the read returned error %v and %q, want the value v", ops[0].Err, ops[0].Got)
+			t.Fatalf("read after reconnecting returned error %v and value %q, want the value v",
+				ops[0].Err, ops[0].Got)
 		}
 		_ = conn.Close()
 		_ = target.Close()
@@ -231,7 +234,7 @@ func TestRESP_Authenticates(t *testing.T) {
 		}
 		var refused resp.ServerError
 		if !errors.As(err, &refused) || refused.Class() != want {
-			t.Fatalf("got %v", err)
+			t.Fatalf("Conn() with a wrong password = %v, want a %s error", err, want)
 		}
 	}
 }
@@ -257,7 +260,8 @@ func TestRESP_LargePipelinesDoNotWaitForEachOther(t *testing.T) {
 	conn.Do(context.Background(), ops, false)
 	for i := range ops {
 		if ops[i].Err != nil || (i%2 == 1 && len(ops[i].Got) != len(value)) {
-			t.Fatalf("%d: %v, %d bytes", i, ops[i].Err, len(ops[i].Got))
+			t.Fatalf("op %d returned error %v and %d bytes, want no error and, for a read, the whole value",
+				i, ops[i].Err, len(ops[i].Got))
 		}
 	}
 }
@@ -274,7 +278,8 @@ func FuzzReplyReader(f *testing.F) {
 				return
 			}
 			if cap(out.Bulk) > len(in)+2<<20 {
-				t.Fatalf("%d bytes allocated for an input of %d", cap(out.Bulk), len(in))
+				t.Fatalf("Read() allocated %d bytes for %d bytes of input, want at most 2 MiB more than the input",
+					cap(out.Bulk), len(in))
 			}
 		}
 	})

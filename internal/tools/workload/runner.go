@@ -191,7 +191,7 @@ func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Durati
 	}
 }
 
-var errGaveUp = errors.New("given up")
+var errGaveUp = errors.New("gave up")
 
 func gaveUp(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(cause, errGaveUp) {

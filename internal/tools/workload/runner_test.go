@@ -50,7 +50,7 @@ func (f *fakeServer) Do(_ context.Context, ops []Op, batch bool) {
 	for i := range ops {
 		op := &ops[i]
 		if batch && op.Kind != ops[0].Kind {
-			panic("a batch of several kinds")
+			panic("batch contains ops of different kinds")
 		}
 		if f.err != nil {
 			if op.Err = f.err(call); op.Err != nil {
@@ -107,10 +107,12 @@ func TestRun_SendsTheConfiguredMix(t *testing.T) {
 				t.Fatal(err)
 			}
 			if report.Run.Ops != 4000 || report.Load.Ops != 500 || report.Verify.Ops < 500 {
-				t.Errorf("%s %v: ran %d, loaded %d, read back %d", mix, group, report.Run.Ops, report.Load.Ops, report.Verify.Ops)
+				t.Errorf("mix %s, group %v: ran %d ops, loaded %d and verified %d; want 4000, 500 and at least 500",
+					mix, group, report.Run.Ops, report.Load.Ops, report.Verify.Ops)
 			}
 			if report.Violations.Count != 0 || len(report.Run.Errors) != 0 || report.Run.Misses != 0 {
-				t.Errorf("%s %v: %+v, %v, %d misses", mix, group, report.Violations, report.Run.Errors, report.Run.Misses)
+				t.Errorf("mix %s, group %v: got violations %+v, errors %v and %d misses, want none",
+					mix, group, report.Violations, report.Run.Errors, report.Run.Misses)
 			}
 			var ops int64
 			for _, k := range report.Run.Kinds {
@@ -120,11 +122,11 @@ func TestRun_SendsTheConfiguredMix(t *testing.T) {
 				// Allow six standard deviations. The kind is drawn once per batch, so batching
 				// reduces the sample size.
 				if math.Abs(share-want) > 6*math.Sqrt(want*(1-want)/(4000/float64(group.batch)))+1e-9 {
-					t.Errorf("%s %v: %s has a share of %.3f, want %.3f", mix, group, k.Kind, share, want)
+					t.Errorf("mix %s, group %v: share of %s = %.3f, want %.3f", mix, group, k.Kind, share, want)
 				}
 			}
 			if ops != 4000 {
-				t.Errorf("%s %v: the kinds add up to %d", mix, group, ops)
+				t.Errorf("mix %s, group %v: sum of ops over all kinds = %d, want 4000", mix, group, ops)
 			}
 		}
 	}
@@ -143,10 +145,10 @@ func TestRun_SameSeedSendsTheSameRequests(t *testing.T) {
 	}
 	first := run(5)
 	if run(5) != first {
-		t.Error("the same seed gave other requests")
+		t.Error("two runs with the same seed sent different requests")
 	}
 	if run(6) == first {
-		t.Error("another seed gave the same requests")
+		t.Error("two runs with different seeds sent the same requests")
 	}
 }
 
@@ -159,8 +161,8 @@ func TestVerification_FindsLostWrites(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if report.Violations.Count == 0 || !strings.Contains(report.Violations.First[0], "although a write of it was acknowledged") {
-		t.Fatalf("the violations are %+v, want a lost write first", report.Violations)
+	if report.Violations.Count == 0 || !strings.Contains(report.Violations.First[0], "a write was acknowledged") {
+		t.Fatalf("violations = %+v, want the first to report a lost write", report.Violations)
 	}
 }
 
@@ -181,8 +183,8 @@ func TestVerification_FindsVanishedAndDamagedRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := strings.Join(report.Violations.First, "\n")
-	if !strings.Contains(all, "user000000000007: not found") && report.Violations.Count < 2 {
-		t.Fatalf("the violations are %+v, want the missing record or at least two others", report.Violations)
+	if !strings.Contains(all, "user000000000007: key not found") && report.Violations.Count < 2 {
+		t.Fatalf("violations = %+v, want one for the missing record or at least two others", report.Violations)
 	}
 }
 
@@ -208,15 +210,16 @@ func TestOpenLoop_CountsTheTimeRequestsHadToWait(t *testing.T) {
 		}
 		all := report.Run.All
 		if all.P50 > 1100 || all.Max < 990_000 {
-			t.Errorf("p50 %v µs, max %v µs", all.P50, all.Max)
+			t.Errorf("p50 = %v µs and max = %v µs, want about 1 ms and 1 s", all.P50, all.Max)
 		}
 		// The stall delayed about 100 of the 300 requests, so it must show up in the 90th
 		// percentile and not only in the maximum.
 		if all.P90 < 500_000 {
-			t.Errorf("p90 %v µs: the requests that were due during the stall are missing", all.P90)
+			t.Errorf("p90 = %v µs, want at least 500 ms because of the requests that were due "+
+				"during the stall", all.P90)
 		}
 		if report.Run.Seconds < 2.9 || report.Run.Seconds > 3.2 {
-			t.Errorf("300 requests at 100 per second took %v s", report.Run.Seconds)
+			t.Errorf("300 requests at 100 per second took %v s, want about 3 s", report.Run.Seconds)
 		}
 	})
 }
@@ -237,13 +240,13 @@ func TestClosedLoop_HoldsItsDurationAndWarmsUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		if report.Run.Ops < 19_900 || report.Run.Ops > 20_010 || report.Run.Seconds < 4.99 || report.Run.Seconds > 5.01 {
-			t.Errorf("%d requests in %v s", report.Run.Ops, report.Run.Seconds)
+			t.Errorf("measured %d requests in %v s, want about 20,000 in 5 s", report.Run.Ops, report.Run.Seconds)
 		}
 		if len(report.Run.Series) < 5 || len(ticks) < 8 {
-			t.Errorf("%d points, %d ticks", len(report.Run.Series), len(ticks))
+			t.Errorf("got %d points and %d ticks, want at least 5 and 8", len(report.Run.Series), len(ticks))
 		}
 		if warm := ticks[0]; warm.Phase != PhaseWarmup || warm.P50 < 900*time.Microsecond || warm.P50 > 1100*time.Microsecond {
-			t.Errorf("first tick %+v", warm)
+			t.Errorf("first tick = %+v, want the warmup phase and a median of about 1 ms", warm)
 		}
 	})
 }
@@ -265,10 +268,10 @@ func TestRun_CountsErrorsAndContinues(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n := report.Run.Errors["down for a while"]; n == 0 || n > 100 {
-			t.Errorf("errors %v", report.Run.Errors)
+			t.Errorf("errors = %v, want between 1 and 100 injected errors", report.Run.Errors)
 		}
 		if report.Violations.Count != 0 {
-			t.Errorf("the violations are %+v, want none", report.Violations)
+			t.Errorf("violations = %+v, want none", report.Violations)
 		}
 	})
 }
@@ -287,14 +290,14 @@ func TestRun_GivesUpWhenNoRequestSucceeds(t *testing.T) {
 		cfg := testConfig(t, "a")
 		cfg.Count = 1e6
 		report, err := Run(context.Background(), server, cfg)
-		if !errors.Is(err, down) || !strings.Contains(err.Error(), "nothing has succeeded for 30s") {
-			t.Fatalf("got %v", err)
+		if !errors.Is(err, down) || !strings.Contains(err.Error(), "no request has succeeded for 30s") {
+			t.Fatalf("Run() = %v, want it to give up after 30s and wrap the server's error", err)
 		}
 		if report == nil || report.Run == nil {
-			t.Fatal("Run() gave up without a report of its earlier requests")
+			t.Fatal("Run() gave up without returning a partial report")
 		}
 		if took := time.Since(start); took > 35*time.Second {
-			t.Fatalf("took %v", took)
+			t.Fatalf("Run() gave up after %v, want at most 35s", took)
 		}
 	})
 }
@@ -313,7 +316,8 @@ func TestLoadPhase_RetriesUntilAllRecordsAreStored(t *testing.T) {
 		cfg.Count = 0
 		report, err := Run(context.Background(), server, cfg)
 		if err != nil || len(server.values) != 5000 || report.Load.Ops != 5000 {
-			t.Fatalf("%v: %d records there, %d reported", err, len(server.values), report.Load.Ops)
+			t.Fatalf("Run() = %v with %d records stored and %d reported, want nil, 5000 and 5000",
+				err, len(server.values), report.Load.Ops)
 		}
 	})
 }
@@ -343,10 +347,10 @@ func TestRun_InterruptedRunHasAPartialReport(t *testing.T) {
 func TestRun_RejectsContradictoryOptions(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"no records": func(c *Config) { c.Records = 0 }, "no callers": func(c *Config) { c.Callers = 0 },
-		"batch and pipeline": func(c *Config) { c.Batch, c.Pipeline = 2, 2 },
-		"tiny verified":      func(c *Config) { c.Verify, c.ValueSizes = true, Sizes{4, 4} },
-		"negative rate":      func(c *Config) { c.Rate = -1 },
-		"batched scans":      func(c *Config) { c.Mix, _ = ParseMix("e"); c.Batch = 2 },
+		"batch and pipeline":         func(c *Config) { c.Batch, c.Pipeline = 2, 2 },
+		"values too small to verify": func(c *Config) { c.Verify, c.ValueSizes = true, Sizes{4, 4} },
+		"negative rate":              func(c *Config) { c.Rate = -1 },
+		"batched scans":              func(c *Config) { c.Mix, _ = ParseMix("e"); c.Batch = 2 },
 	} {
 		cfg := testConfig(t, "a")
 		change(&cfg)

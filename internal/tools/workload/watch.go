@@ -53,7 +53,7 @@ func (w *watch) tick(now time.Time, last bool) error {
 	}
 	if idle := now.Sub(w.lastSuccess); idle >= giveUpAfter && t.Errors > 0 {
 		err := w.run.lastError.Load()
-		return fmt.Errorf("%w in phase %s: nothing has succeeded for %v: %w",
+		return fmt.Errorf("%w in phase %s: no request has succeeded for %v: %w",
 			errGaveUp, w.name, idle.Round(time.Second), *err)
 	}
 	return nil

@@ -36,7 +36,7 @@ func (x executor) do(args ...string) string {
 func (x executor) want(line, reply string) {
 	x.t.Helper()
 	if got := x.Line(line); got != reply {
-		x.t.Errorf("%.80s: %.200q, want %q", line, got, reply)
+		x.t.Errorf("%.80s = %.200q, want %q", line, got, reply)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestDump_HasTheBytesOfRedis(t *testing.T) {
 	x.Line("BF.INSERT k CAPACITY 50 ERROR 0.05 EXPANSION 3 ITEMS a b c")
 	ours := x.dump("k")
 	if !bytes.Equal(ours[:len(ours)-trailer], fromRedis[:len(fromRedis)-trailer]) {
-		t.Errorf("\n%x, want\n%x", ours, fromRedis)
+		t.Errorf("DUMP =\n%x, want\n%x", ours, fromRedis)
 	}
 	x.do("RESTORE", "restored", "0", string(fromRedis))
 	x.want("BF.MEXISTS restored a b c d", "*4\r\n:1\r\n:1\r\n:1\r\n:0\r\n")
@@ -99,10 +99,10 @@ func TestBFAdd_KeepsTheErrorRateFarBeyondTheCapacity(t *testing.T) {
 		return strings.Count(x.do(strings.Fields("BF.MEXISTS k"+items(prefix, n))...), ":1")
 	}
 	if n := found("in", added); n != added {
-		t.Errorf("%d of %d items are found", n, added)
+		t.Errorf("BF.MEXISTS found %d of the %d added items, want all of them", n, added)
 	}
 	if n := float64(found("out", asked)); n < 0.7*rate*asked || n > 1.2*rate*asked {
-		t.Errorf("%v false positives in %d queries", n, asked)
+		t.Errorf("got %v false positives in %d queries, want a rate of about 0.01", n, asked)
 	}
 }
 
@@ -119,12 +119,12 @@ func TestBFAdd_ChangesALargeFilterInPlace(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	for i := range 100 {
 		if got := x.do("BF.ADD", "k", strconv.Itoa(i)); got != ":1\r\n" || place() != at {
-			t.Fatalf("item %d: %q; the value has moved: %v", i, got, place() != at)
+			t.Fatalf("BF.ADD of item %d = %q, value moved = %v; want 1 and false", i, got, place() != at)
 		}
 	}
 	runtime.ReadMemStats(&after)
 	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 1<<20 {
-		t.Errorf("100 items have allocated %d bytes", bytes)
+		t.Errorf("adding 100 items allocated %d bytes, want at most 1 MiB", bytes)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestBFAdd_IsInvisibleToAnEarlierView(t *testing.T) {
 	x.Line("BF.ADD k item")
 	entries := view.Next(nil)
 	if len(entries) != 1 || !bytes.Equal(x.Commands.Dump(&entries[0]), before) {
-		t.Error("the image has changed")
+		t.Error("BF.ADD changed the filter in a view that was opened earlier")
 	}
 }
 
@@ -151,7 +151,7 @@ func TestBFAdd_OfAKnownItemIsNoChange(t *testing.T) {
 	x.want("VEGA VERSION k", version)
 	x.Line("BF.ADD k b")
 	if x.Line("VEGA VERSION k") == version {
-		t.Error("a new item has not changed the version")
+		t.Error("adding a new item did not change the key's version")
 	}
 }
 
@@ -162,7 +162,7 @@ func TestBFAdd_EndsWhenTheErrorRateCannotBeHalved(t *testing.T) {
 		t.Errorf("BF.INSERT = %q, want it to end with the error for an exhausted error rate", reply)
 	}
 	if got := x.do("RESTORE", "copy", "0", string(x.dump("k"))); got != "+OK\r\n" {
-		t.Errorf("RESTORE: %q", got)
+		t.Errorf("RESTORE = %q, want OK", got)
 	}
 }
 
@@ -171,15 +171,15 @@ func TestBFScanDump_IsLoadedAsTheSameFilter(t *testing.T) {
 	x.Line("BF.INSERT k CAPACITY 40 EXPANSION 30000 ITEMS" + items("i", 200))
 	chunks := x.scanDump("k")
 	if len(chunks) != 4 { // the outline, one small layer, and a large layer split in two
-		t.Fatalf("%d chunks", len(chunks))
+		t.Fatalf("BF.SCANDUMP returned %d chunks, want 4", len(chunks))
 	}
 	for _, chunk := range chunks {
 		if got := x.do("BF.LOADCHUNK", "copy", chunk[0], chunk[1]); got != "+OK\r\n" {
-			t.Fatalf("iterator %s: %q", chunk[0], got)
+			t.Fatalf("BF.LOADCHUNK with iterator %s = %q, want OK", chunk[0], got)
 		}
 	}
 	if !bytes.Equal(x.dump("k"), x.dump("copy")) {
-		t.Error("the filters differ")
+		t.Error("the loaded filter differs from the original")
 	}
 }
 
@@ -203,7 +203,7 @@ func TestLimits_RefuseAWriteWithoutAChangeOnEveryReplica(t *testing.T) {
 			before := commandtest.Fingerprint(x.Data, x.Now)
 			x.ApplyLimited(c.limits, into, c.line)
 			if commandtest.Fingerprint(x.Data, x.Now) != before {
-				t.Errorf("%.40s has changed the data", c.line)
+				t.Errorf("%.40s modified the data although it exceeded a limit", c.line)
 			}
 		}
 		args := bytes.Fields([]byte(c.line))
@@ -241,10 +241,11 @@ func TestLimits_NoFilterIsLargerThanTheLargestValue(t *testing.T) {
 	}
 	x.want("EXISTS k", ":0\r\n")
 	if err := command.CheckPayload(x.dump("grows"), limit); err != nil {
-		t.Errorf("a backup of the largest filter cannot be restored: %v", err)
+		t.Errorf("CheckPayload() of a filter that grew to the limit = %v, want nil so that backups "+
+			"can be restored", err)
 	}
 	if command.CheckPayload(x.dump("large"), limit) == nil {
-		t.Error("RESTORE accepts a filter above the limit")
+		t.Error("CheckPayload() accepted a filter that exceeds the limit")
 	}
 }
 
@@ -261,7 +262,7 @@ func TestEstimate_KnowsTheNextLayer(t *testing.T) {
 		entry := command.AppendCall(command.Begin(nil), bytes.Fields([]byte(line)))
 		g := command.NewEstimator(x.Commands).Estimate(x.Data, entry, 0)
 		if !g.Adds || [2]int64{g.Least, g.Computed} != want {
-			t.Errorf("%.30s: %+v, want %v", line, g, want)
+			t.Errorf("Estimate(%.30s) = %+v, want Adds to be set and [Least Computed] = %v", line, g, want)
 		}
 	}
 }
@@ -274,7 +275,7 @@ func (x executor) use() {
 		x.Line(line)
 	}
 	if got := x.do("RESTORE", "copy", "0", string(x.dump("k"))); got != "+OK\r\n" {
-		x.t.Errorf("RESTORE: %q", got)
+		x.t.Errorf("RESTORE = %q, want OK", got)
 	}
 }
 
@@ -333,7 +334,7 @@ func TestOtherTypes_CannotChangeAFilter(t *testing.T) {
 			args[1] = "k"
 			x.do(args...)
 			if !bytes.Equal(x.dump("k"), filter) && x.Line("TYPE k") == "+MBbloom--\r\n" {
-				t.Errorf("%q has changed the filter", args)
+				t.Errorf("%q modified the filter", args)
 			}
 			x.do("RESTORE", "k", "0", string(filter), "REPLACE") // some commands overwrite keys of any type
 		}

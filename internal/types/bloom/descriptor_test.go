@@ -13,7 +13,7 @@ func TestLogarithm_IsAsExactAsThatOfTheLibrary(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(1e-300, 0.5).Draw(t, "x")
 		if got, want := logarithm(x), math.Log(x); math.Abs(got/want-1) > 1e-15 {
-			t.Fatalf("%v, want %v", got, want)
+			t.Fatalf("logarithm(%v) = %v, want %v", x, got, want)
 		}
 	})
 }
@@ -26,7 +26,7 @@ func TestNewDescriptor_HasTheBitsPerItemOfRedis(t *testing.T) {
 		0.00125: 0x402bd3878b7a67aa, 0.000625: 0x402eb630781fd80b,
 	} {
 		if d, _ := newDescriptor(100, rate); math.Float64bits(d.bitsPerItem) != want {
-			t.Errorf("%v: %x, want %x", rate, math.Float64bits(d.bitsPerItem), want)
+			t.Errorf("rate %v: bitsPerItem = %x, want %x", rate, math.Float64bits(d.bitsPerItem), want)
 		}
 	}
 }

@@ -33,40 +33,40 @@ func Type() *command.Type {
 }
 
 const (
-	perItem  = "O(K), K being the number of hashes in all layers"
-	perItems = "O(N*K), N being the number of items and K the number of hashes in all layers"
+	perItem  = "O(K), where K is the number of hashes in all layers"
+	perItems = "O(N*K), where N is the number of items and K is the number of hashes in all layers"
 )
 
 func writes() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "bf.reserve", Flags: command.FlagFast, Complexity: "O(N), N being the capacity",
+			Name: "bf.reserve", Flags: command.FlagFast, Complexity: "O(N), where N is the capacity",
 			Syntax:  "key error_rate:double capacity:integer [EXPANSION expansion:integer] [NONSCALING]",
 			Summary: "Creates an empty Bloom filter.",
 			Do:      doReserve, Growth: reserveGrowth,
 		},
 		{
 			Name: "bf.add", Complexity: perItem, Syntax: "key item",
-			Summary: "Adds an item to a Bloom filter and returns whether it was new. " +
-				"A new filter has the capacity 100 and the error rate 0.01.",
+			Summary: "Adds an item to a Bloom filter and returns whether it was new. If the filter does " +
+				"not exist, it is created with a capacity of 100 and an error rate of 0.01.",
 			Do: doAdd, Growth: insertGrowth(parseAdd),
 		},
 		{
 			Name: "bf.madd", Complexity: perItems, Syntax: "key item...",
-			Summary: "Adds items to a Bloom filter and returns for each whether it was new.",
+			Summary: "Adds items to a Bloom filter and returns whether each one was new.",
 			Do:      doInsert(parseAdd), Growth: insertGrowth(parseAdd),
 		},
 		{
 			Name: "bf.insert", Complexity: perItems,
 			Syntax: "key [CAPACITY capacity:integer] [ERROR error:double] [EXPANSION expansion:integer] " +
 				"[NOCREATE] [NONSCALING] ITEMS item...",
-			Summary: "Like BF.MADD, with the options for a new filter.",
+			Summary: "Adds items like BF.MADD, with options that control how a missing filter is created.",
 			Do:      doInsert(parseInsert), Growth: insertGrowth(parseInsert),
 		},
 		{
-			Name: "bf.loadchunk", Complexity: "O(N), N being the size of the chunk or the filter",
+			Name: "bf.loadchunk", Complexity: "O(N), where N is the size of the chunk or the filter",
 			Syntax:  "key iterator:integer data",
-			Summary: "Restores a part of a Bloom filter that BF.SCANDUMP has returned.",
+			Summary: "Restores a chunk of a Bloom filter that was exported with BF.SCANDUMP.",
 			Do:      doLoadChunk, Growth: loadChunkGrowth,
 		},
 	}
@@ -81,7 +81,7 @@ func writes() []*command.Spec {
 }
 
 func reads() []*command.Spec {
-	const perLayer = "O(N), N being the number of layers"
+	const perLayer = "O(N), where N is the number of layers"
 	specs := []*command.Spec{
 		{
 			Name: "bf.exists", Complexity: perItem, Syntax: "key item",
@@ -90,30 +90,31 @@ func reads() []*command.Spec {
 		},
 		{
 			Name: "bf.mexists", Complexity: perItems, Syntax: "key item...",
-			Summary: "Returns for each item whether it was probably added to a Bloom filter.",
+			Summary: "Returns whether each item was probably added to a Bloom filter.",
 			Do:      doMExists,
 		},
 		{
 			Name: "bf.card", Complexity: "O(1)", Syntax: "key",
-			Summary: "Returns how many items were new when they were added to a Bloom filter.",
+			Summary: "Returns the number of items added to a Bloom filter, counting only those detected as new.",
 			Do:      doCard,
 		},
 		{
 			Name: "bf.info", Complexity: perLayer,
 			Syntax:  "key single_value:[CAPACITY | SIZE | FILTERS | ITEMS | EXPANSION]",
-			Summary: "Describes a Bloom filter.",
+			Summary: "Returns a Bloom filter's capacity, size and other properties.",
 			Do:      doInfo,
 		},
 		{
 			Name: "bf.debug", Complexity: perLayer, Syntax: "key",
-			Summary: "Describes each layer of a Bloom filter.",
+			Summary: "Returns the parameters of each layer of a Bloom filter.",
 			Do:      doDebug,
 		},
 		{
-			Name: "bf.scandump", Complexity: "O(N), N being the size of the chunk",
-			Syntax:  "key iterator:integer",
-			Summary: "Returns the next part of a Bloom filter for BF.LOADCHUNK. Iterator 0 is start and end.",
-			Do:      doScanDump,
+			Name: "bf.scandump", Complexity: "O(N), where N is the size of the chunk",
+			Syntax: "key iterator:integer",
+			Summary: "Exports the next chunk of a Bloom filter for BF.LOADCHUNK. Start with iterator 0 and " +
+				"continue until the returned iterator is 0.",
+			Do: doScanDump,
 		},
 	}
 	for _, s := range specs {

@@ -84,7 +84,7 @@ func TestEvents_FieldsThatTheSweeperRemovesHaveExpired(t *testing.T) {
 		x.Now += 5
 		x.Entry = command.AppendRemoveExpired(command.Begin(nil), []byte("h"))
 		if got := x.Events(func() { x.Apply(nil) }); got != step[1] {
-			t.Errorf("field %s: events %q, want %q", step[0], got, step[1])
+			t.Errorf("field %s: events = %q, want %q", step[0], got, step[1])
 		}
 	}
 }
@@ -111,7 +111,7 @@ func TestEvents_NameTheChangedFields(t *testing.T) {
 		} {
 			x.Now++
 			if got := x.FieldEvents(func() { x.Line(step[0]) }); got != step[1] {
-				t.Errorf("%s: %q, want %q", step[0], got, step[1])
+				t.Errorf("%s: field events = %q, want %q", step[0], got, step[1])
 			}
 		}
 	}

@@ -54,7 +54,7 @@ func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
 	} {
 		fill()
 		if got := x.Line(request); !strings.HasPrefix(got, want) {
-			t.Errorf("%s: %q, want %q", request, got, want)
+			t.Errorf("%s = %q, want prefix %q", request, got, want)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 		return key, n
 	}
 	if key, n := findExpired(); n != 0 {
-		t.Fatalf("%d fields of %s have expired", n, key)
+		t.Fatalf("ExpiredFields() reported %d fields of %s before their expiry time, want none", n, key)
 	}
 	x.Now += 1e6
 	for round := 0; ; round++ {
@@ -84,13 +84,13 @@ func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 			break
 		}
 		if round == 10 {
-			t.Fatalf("%s has %d expired fields after many writes", key, n)
+			t.Fatalf("%s still has %d expired fields after 10 removal passes, want none", key, n)
 		}
 		x.Entry = command.AppendRemoveExpired(command.Begin(x.Entry[:0]), key)
 		x.Apply(nil)
 	}
 	if got := x.Line("EXISTS h0 h1 other"); got != ":1\r\n" {
-		t.Fatalf("EXISTS: %q", got)
+		t.Fatalf("EXISTS h0 h1 other = %q, want 1", got)
 	}
 }
 

@@ -88,7 +88,7 @@ func TestEqual_IgnoresTheVersionAndTheOrderOfMembers(t *testing.T) {
 		`{"c":1,"a":[false,true]}`: false, `{"b":1}`: false,
 	} {
 		if v := rdb.JSON([]byte(text)); types.Table().Equal(cbor, &v) != want {
-			t.Errorf("%s: want %v", text, want)
+			t.Errorf("Equal(CBOR document, %s) = %v, want %v", text, !want, want)
 		}
 	}
 }

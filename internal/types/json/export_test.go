@@ -17,7 +17,7 @@ func CheckRecords(e *store.Entry) error {
 	d := newDocument()
 	d.load(collection.View(e))
 	if size := d.measure(d.root, true); size != d.size {
-		return fmt.Errorf("the size is %d, and the root record says %d", size, d.size)
+		return fmt.Errorf("measured size is %d, but the root record stores %d", size, d.size)
 	}
 	referred := 1
 	for _, w := range d.writes {
@@ -28,7 +28,7 @@ func CheckRecords(e *store.Entry) error {
 		referred += d.records.BelowKey(append(w.key, afterAllNames), false) - d.records.BelowKey(w.key, false)
 	}
 	if referred != d.records.Len() {
-		return fmt.Errorf("%d of %d records are referred to", referred, d.records.Len())
+		return fmt.Errorf("found references to %d records, but the document has %d", referred, d.records.Len())
 	}
 	return nil
 }

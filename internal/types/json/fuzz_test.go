@@ -39,13 +39,15 @@ func FuzzParse(f *testing.F) {
 			stricter := strings.Contains(reply, "UTF-8") || strings.Contains(reply, "recursion") ||
 				strings.Contains(reply, "invalid escape") || strings.Contains(reply, "out of range")
 			if (err == nil && !stricter) || !strings.Contains(reply, " at line ") {
-				t.Fatalf("parsing %q replied %q, want an error with its line, and only for invalid JSON", text, reply)
+				t.Fatalf("JSON.SET of %q = %q, want an error only for invalid JSON, and "+
+					"with a line number", text, reply)
 			}
 			return
 		}
 		stored := db.textOf("k")
 		if err != nil || standard.Unmarshal([]byte(stored), &got) != nil || !reflect.DeepEqual(got, want) {
-			t.Fatalf("%q has become %q; the standard library says %v", text, stored, err)
+			t.Fatalf("%q was stored as %q, want valid JSON with the same value (encoding/json error "+
+				"for the input: %v)", text, stored, err)
 		}
 	})
 }

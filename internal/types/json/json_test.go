@@ -39,7 +39,7 @@ func (db *database) do(args ...string) string { return db.Run(bytesOf(args)) }
 func (db *database) want(reply string, args ...string) {
 	db.t.Helper()
 	if got := db.do(args...); got != reply {
-		db.t.Fatalf("%.60q: got %.200q, want %.200q", args[:min(len(args), 6)], got, reply)
+		db.t.Fatalf("%.60q = %.200q, want %.200q", args[:min(len(args), 6)], got, reply)
 	}
 }
 
@@ -134,7 +134,8 @@ func TestMemory_IsCloseToTheCompactText(t *testing.T) {
 			ratio := float64(used) / float64(size.keys*len(text))
 			t.Logf("%s, %d bytes: %.2f", s.name, len(text), ratio)
 			if ratio > size.most || ratio < 0.5 {
-				t.Errorf("%s, %d bytes: %.2f times the text", s.name, len(text), ratio)
+				t.Errorf("%s, %d bytes: memory usage is %.2f times the text size, want 0.5 to %v",
+					s.name, len(text), ratio, size.most)
 			}
 		}
 	}
@@ -160,7 +161,7 @@ func TestMemory_OfASmallDocumentIsCloseToThatOfAString(t *testing.T) {
 		}
 	}
 	if most > 8 {
-		t.Errorf("a document takes %d bytes more than a string", most)
+		t.Errorf("a document uses up to %d bytes more than the same text as a string, want at most 8", most)
 	}
 }
 
@@ -203,7 +204,7 @@ func TestField_IsReadAndChangedWithoutAllocations(t *testing.T) {
 			run := db.runner([]string{"JSON.GET", "k", path}, []string{"JSON.SET", "k", path, "7"},
 				[]string{"JSON.NUMINCRBY", "k", path, "100"})
 			if n := testing.AllocsPerRun(20, run); n > 0 {
-				t.Errorf("%s, %d bytes: %v allocations", s.name, bytes, n)
+				t.Errorf("%s, %d bytes: got %v allocations per run, want 0", s.name, bytes, n)
 			}
 		}
 	}
@@ -285,7 +286,8 @@ func wantAllOrNothing(t *testing.T, text, line string, limits func(n int64) comm
 	before := commandtest.Fingerprint(db.Data, db.Now)
 	for n := int64(1); db.limited(limits(n), line)[0] == '-'; n *= 3 {
 		if commandtest.Fingerprint(db.Data, db.Now) != before || n > 1<<30 {
-			t.Fatalf("%.40s with %+v has failed, and changed the data or will never succeed", line, limits(n))
+			t.Fatalf("%.40s failed with limits %+v, and either modified the data or fails regardless of the limits",
+				line, limits(n))
 		}
 	}
 	db.checkRecords("k")
@@ -314,7 +316,7 @@ func TestLimits_RefuseShortRequestsWithLargeEffects(t *testing.T) {
 		"JSON.ARRAPPEND deep $..* " + strings.Repeat("[", 28) + strings.Repeat("]", 28): "recursion limit",
 	} {
 		if got := db.limited(limits, line); !strings.Contains(got, want) {
-			t.Errorf("%.50s: got %.100q, want %q", line, got, want)
+			t.Errorf("%.50s = %.100q, want an error containing %q", line, got, want)
 		}
 	}
 	db.want(ok, "JSON.SET", "k", "$", strings.Repeat("[", 127)+strings.Repeat("]", 127))
@@ -354,11 +356,12 @@ func TestSize_StaysWithinWhatRestoreAccepts(t *testing.T) {
 	db.visit("k", func(e *store.Entry) {
 		v := json.Type().Dump(e)
 		if err := command.CheckValue(&v, maxValue); err != nil || v.Longest() < maxValue-10 {
-			t.Errorf("a full document has %d bytes: %v", v.Longest(), err)
+			t.Errorf("full document: size = %d, CheckValue() = %v; want a size just below the limit and no error",
+				v.Longest(), err)
 		}
 	})
 	if got := write(maxValue/2, "JSON.DEL", "k", "$[0]"); got != ":1\r\n" {
-		t.Errorf("a document above a lowered limit cannot shrink: %q", got)
+		t.Errorf("JSON.DEL on a document that exceeds a lowered limit = %q, want 1", got)
 	}
 }
 
@@ -395,7 +398,7 @@ func TestPattern_WithCountedRepeatsFitsTheWorkLimit(t *testing.T) {
 	limits := command.Limits{Work: 50_000, Reply: 100_000, Scratch: 8 << 20} // 1/1000 of the default
 	got := db.limited(limits, `JSON.GET k $[?@=~"^[a-z0-9._-]{1,64}@[a-z0-9.-]{1,63}$"]`)
 	if strings.Count(got, address) != 20 {
-		t.Errorf("got %q", got)
+		t.Errorf("JSON.GET = %q, want all 20 addresses", got)
 	}
 }
 
@@ -416,10 +419,11 @@ func TestPattern_ThatIsCostlyToCompileIsRefused(t *testing.T) {
 			before := x.Index
 			reply := run("JSON.DEL d $.texts[?@=~" + right + "]")
 			if (refused && !strings.Contains(reply, "too large")) || (!refused && reply != ":1\r\n") {
-				t.Errorf("%s with %s: %q", right, pattern, reply)
+				t.Errorf("JSON.DEL with operand %s and pattern %s = %q, want rejected: %v",
+					right, pattern, reply, refused)
 			}
 			if refused && right != "$.pattern" && x.Index != before {
-				t.Errorf("%s has reached the log", pattern)
+				t.Errorf("literal pattern %s reached the log, want it to be rejected earlier", pattern)
 			}
 		}
 	}
@@ -561,7 +565,7 @@ func TestFormat_IsRefusedByName(t *testing.T) {
 	for _, name := range []string{"JSON.GET", "JSON.ARRPOP"} {
 		for _, format := range []string{"EXPAND", "STRINGS"} {
 			if got := db.do(name, "k", "FORMAT", format, "$.format"); !strings.HasPrefix(got, "-ERR FORMAT is not") {
-				t.Errorf("%s with %s: %q", name, format, got)
+				t.Errorf("%s with FORMAT %s = %q, want an error that names the FORMAT option", name, format, got)
 			}
 		}
 	}

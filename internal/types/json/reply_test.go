@@ -45,7 +45,8 @@ func TestGet_RefusesALongReplyBeforeItIsBuilt(t *testing.T) {
 	} {
 		reply, allocated := db.read(256<<20, args...)
 		if !strings.Contains(reply, "output-limit") || allocated > 32<<20 {
-			t.Errorf("%s: %.60q, with %d MiB", name, reply, allocated>>20)
+			t.Errorf("%s: got reply %.60q after allocating %d MiB, want the output-limit error and at most 32 MiB",
+				name, reply, allocated>>20)
 		}
 	}
 }
@@ -59,13 +60,14 @@ func TestGet_BuildsALongReplyThatFits(t *testing.T) {
 	args := []string{"JSON.GET", "k", "INDENT", indent, "NEWLINE", "\n", "SPACE", " "}
 	reply, allocated := db.read(int64(len(resptest.Bulk(text))), args...)
 	if reply != resptest.Bulk(text) || allocated > 2*uint64(len(text))+32<<20 {
-		t.Errorf("%d bytes instead of %d, with %d MiB", len(reply), len(resptest.Bulk(text)), allocated>>20)
+		t.Errorf("JSON.GET returned %d bytes, want the expected text of %d bytes; allocated %d MiB, want "+
+			"at most twice the text plus 32 MiB", len(reply), len(resptest.Bulk(text)), allocated>>20)
 	}
 
 	text = `"` + strings.Repeat("x", 1<<20) + `"`
 	db.want(ok, "JSON.SET", "k", "$", text)
 	want := "*8\r\n$-1\r\n" + strings.Repeat(resptest.Bulk(text), 6) + "$-1\r\n"
 	if reply, _ := db.read(8<<20, strings.Fields("JSON.MGET no k k k k k k no .")...); reply != want {
-		t.Errorf("JSON.MGET: %d bytes instead of %d", len(reply), len(want))
+		t.Errorf("JSON.MGET returned %d bytes, want the expected reply of %d bytes", len(reply), len(want))
 	}
 }

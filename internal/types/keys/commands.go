@@ -16,12 +16,12 @@ func Commands() command.Family {
 }
 
 func keyCommands() []*command.Spec {
-	const perKey = "O(N), N being the number of keys"
+	const perKey = "O(N) where N is the number of keys"
 	specs := []*command.Spec{
 		{
 			Name: "del", Flags: command.FlagWrite, KeyFlags: "RM delete",
 			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
-			Summary: "Removes keys and returns how many existed.",
+			Summary: "Deletes keys and returns the number that existed.",
 			Tips:    "request_policy:multi_shard response_policy:agg_sum",
 			Merge:   command.MergeSum, Encode: encodeDel,
 			MayBeLong: anyKey,
@@ -29,19 +29,19 @@ func keyCommands() []*command.Spec {
 		{
 			Name: "unlink", Like: "del", Flags: command.FastWrite,
 			Since:   "4.0.0",
-			Summary: "Removes keys and returns how many existed, like DEL.",
+			Summary: "Deletes keys and returns the number that existed. Equivalent to DEL.",
 		},
 		{
 			Name: "exists", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
-			Summary: "Returns how many of the keys exist.",
+			Summary: "Returns how many of the given keys exist.",
 			Tips:    "request_policy:multi_shard response_policy:agg_sum",
 			Merge:   command.MergeSum, Do: doExists, ShortRead: true, Traits: command.NoTouch,
 		},
 		{
 			Name: "touch", Flags: command.FastRead, KeyFlags: "RO",
 			Since: "3.2.1", Complexity: perKey, Syntax: "key...",
-			Summary: "Resets the idle times of the keys, and returns how many of them exist.",
+			Summary: "Resets the idle time of the given keys and returns how many of them exist.",
 			Tips:    "request_policy:multi_shard response_policy:agg_sum",
 			Merge:   command.MergeSum, Do: doExists, ShortRead: true, Tag: command.TagTouch,
 		},
@@ -55,7 +55,7 @@ func keyCommands() []*command.Spec {
 			Name: "move", Flags: command.FastWrite, KeyFlags: "RW access update",
 			Since: "1.0.0", Syntax: "key db:integer",
 			Role: command.RoleFrontEnd, Tag: command.TagMove, FindDatabases: command.ArgsFrom(2),
-			Summary: "Moves a key to another database, unless that has the key. Returns whether it did.",
+			Summary: "Moves a key to another database, unless it already exists there. Returns whether it was moved.",
 		},
 		{
 			// MIGRATE requires admin access because it can make the server connect to any address.
@@ -65,12 +65,13 @@ func keyCommands() []*command.Spec {
 				command.KeyAt(3, "RW access delete"),
 				{Flags: "RW access delete incomplete", Index: -2, Keyword: "KEYS", Last: -1, Step: 1},
 			},
-			Since: "2.6.0", Complexity: "O(N), N being the size of the values",
+			Since: "2.6.0", Complexity: "O(N) where N is the total size of the values",
 			Syntax: "host port key destination-db:integer timeout:integer [COPY] [REPLACE] " +
 				"[authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
 			Role: command.RoleRefused, Access: command.AccessAdmin, Tag: command.TagMigrate,
-			Summary: "Moves keys to another server: a Redis, a Valkey or a VegaDB. With KEYS, key is empty.",
-			Tips:    "nondeterministic_output",
+			Summary: "Moves keys to another Redis, Valkey or VegaDB server. When using KEYS, pass an " +
+				"empty key argument.",
+			Tips: "nondeterministic_output",
 		},
 		{
 			Name: "scan", Flags: command.FlagReadOnly,
@@ -78,15 +79,15 @@ func keyCommands() []*command.Spec {
 			Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
 			Scope:  command.ScopeCluster, Role: command.RoleOnData, Traits: command.AboutAllKeys,
 			Tag:     command.TagScan,
-			Summary: "Lists keys page by page.",
+			Summary: "Iterates over the keys in the database, one page at a time.",
 			Tips:    "nondeterministic_output request_policy:special response_policy:special",
 		},
 		{
 			Name: "keys", Flags: command.FlagReadOnly, Categories: "dangerous",
-			Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "pattern",
+			Since: "1.0.0", Complexity: "O(N) where N is the number of keys in the database", Syntax: "pattern",
 			Scope: command.ScopeCluster, Role: command.RoleOnData, Traits: command.AboutAllKeys,
 			Tag:     command.TagKeys,
-			Summary: "Lists the keys that match a pattern.",
+			Summary: "Returns all keys that match a pattern.",
 			Tips:    "request_policy:all_shards nondeterministic_output_order",
 		},
 	}
@@ -94,7 +95,7 @@ func keyCommands() []*command.Spec {
 		Name: "randomkey", Flags: command.FlagReadOnly,
 		Since: "1.0.0", Complexity: "O(1)",
 		Scope: command.ScopeCluster, Role: command.RoleOnData, Tag: command.TagRandomKey,
-		Summary: "Returns any key.",
+		Summary: "Returns a random key.",
 		Tips:    "request_policy:all_shards response_policy:special nondeterministic_output",
 	}
 	return append(slices.Concat(specs, renameCommands(), sortCommands()), objectCommand(), randomKey)
@@ -106,61 +107,64 @@ func expiryCommands() []*command.Spec {
 			Name: "expire", Flags: command.FastWrite, KeyFlags: "RW update",
 			Keeps: command.KeepsIfTTL(1),
 			Since: "1.0.0", Syntax: "key seconds" + parse.ConditionSyntax,
-			Summary: "Sets the expiry of a key, in seconds from now.",
+			Summary: "Sets a key's time to live in seconds.",
 			Encode:  encodeExpiry(parse.InSeconds), Reply: command.ReplyInt,
 		},
 		{
 			Name: "pexpire", Like: "expire",
 			Keeps: command.KeepsIfTTL(1000),
 			Since: "2.6.0", Syntax: "key milliseconds" + parse.ConditionSyntax,
-			Summary: "Sets the expiry of a key, in milliseconds from now.",
+			Summary: "Sets a key's time to live in milliseconds.",
 			Encode:  encodeExpiry(parse.InMillis),
 		},
 		{
 			Name: "expireat", Like: "expire",
 			Keeps: command.KeepsNothing,
 			Since: "1.2.0", Syntax: "key unix-time-seconds" + parse.ConditionSyntax,
-			Summary: "Sets the expiry of a key to a time in unix seconds.",
+			Summary: "Sets a key to expire at a Unix time in seconds.",
 			Encode:  encodeExpiry(parse.AtSeconds),
 		},
 		{
 			Name: "pexpireat", Like: "expire",
 			Keeps: command.KeepsNothing,
 			Since: "2.6.0", Syntax: "key unix-time-milliseconds" + parse.ConditionSyntax,
-			Summary: "Sets the expiry of a key to a time in unix milliseconds.",
+			Summary: "Sets a key to expire at a Unix time in milliseconds.",
 			Encode:  encodeExpiry(parse.AtMillis),
 		},
 		{
 			Name: "persist", Like: "expire",
 			Keeps: command.KeepsAll,
 			Since: "2.2.0", Syntax: "key",
-			Summary: "Removes the expiry of a key.",
+			Summary: "Removes a key's expiry.",
 			Encode:  encodePersist,
 		},
 
 		{
 			Name: "ttl", Flags: command.FastRead,
 			Since: "1.0.0", Syntax: "key",
-			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
-			Tips:    "nondeterministic_output",
-			Do:      doTTL(true, 1000), ShortRead: true, Traits: command.NoTouch,
+			Summary: "Returns a key's time to live in seconds, -1 if it has no expiry, or -2 if there " +
+				"is no such key.",
+			Tips: "nondeterministic_output",
+			Do:   doTTL(true, 1000), ShortRead: true, Traits: command.NoTouch,
 		},
 		{
 			Name: "pttl", Like: "ttl",
-			Since:   "2.6.0",
-			Summary: "Returns the remaining time to live of a key in milliseconds; -1: no expiry, -2: no such key.",
-			Do:      doTTL(true, 1),
+			Since: "2.6.0",
+			Summary: "Returns a key's time to live in milliseconds, -1 if it has no expiry, or -2 if there " +
+				"is no such key.",
+			Do: doTTL(true, 1),
 		},
 		{
 			Name: "expiretime", Flags: command.FastRead,
 			Since: "7.0.0", Syntax: "key",
-			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
+			Summary: "Returns a key's expiry in Unix seconds, -1 if it has no expiry, or -2 if there is no such key.",
 			Do:      doTTL(false, 1000), ShortRead: true, Traits: command.NoTouch,
 		},
 		{
 			Name: "pexpiretime", Like: "expiretime",
-			Summary: "Returns the time at which a key expires, in unix milliseconds; -1: no expiry, -2: no such key.",
-			Do:      doTTL(false, 1),
+			Summary: "Returns a key's expiry in Unix milliseconds, -1 if it has no expiry, or -2 if there " +
+				"is no such key.",
+			Do: doTTL(false, 1),
 		},
 	}
 }

@@ -36,22 +36,22 @@ func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 		payload := resptest.Words(run("DUMP", key))
 		for i, want := range []string{"+OK\r\n", "-BUSYKEY"} {
 			if got := run("RESTORE", "copy", "0", payload); !strings.HasPrefix(got, want) {
-				t.Errorf("%s, RESTORE %d: %s", key, i+1, got)
+				t.Errorf("%s: RESTORE attempt %d = %q, want prefix %q", key, i+1, got, want)
 			}
 		}
 		for _, request := range look {
 			want := run(strings.Fields(strings.Replace(request, "@", key, 1))...)
 			got := run(strings.Fields(strings.Replace(request, "@", "copy", 1))...)
 			if got != want {
-				t.Errorf("%s: %q, want %q", request, got, want)
+				t.Errorf("%s on the restored key = %q, want %q", request, got, want)
 			}
 		}
 		if got := run("RESTORE", "copy", "5000", payload, "REPLACE"); got != "+OK\r\n" || run("PTTL", "copy") != ":5000\r\n" {
-			t.Errorf("%s: RESTORE with an expiry: %s, %s", key, got, run("PTTL", "copy"))
+			t.Errorf("%s: RESTORE with a TTL = %s and PTTL = %s, want OK and 5000", key, got, run("PTTL", "copy"))
 		}
 		run("DEL", "copy")
 		if got := run("RESTORE", "copy", "0", payload[:len(payload)-1]+"?"); got != "-ERR DUMP payload version or checksum are wrong\r\n" || run("EXISTS", "copy") != ":0\r\n" {
-			t.Errorf("%s: a damaged payload: %s", key, got)
+			t.Errorf("%s: RESTORE of a corrupt payload = %s, want a checksum error and no new key", key, got)
 		}
 	}
 }

@@ -17,9 +17,9 @@ func waitingListCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "blpop", Flags: flags, KeyFlags: "RW access delete", LastKey: -2,
-			Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key... timeout",
-			Summary: "Removes the first element of the first list that has any, " +
-				"and returns the list's key and it. Waits until there is one.",
+			Since: "2.0.0", Complexity: "O(N) where N is the number of keys", Syntax: "key... timeout",
+			Summary: "Pops an element from the head of the first non-empty list and returns it with the " +
+				"list's key. Blocks until an element is available.",
 			Wait:  collection.WaitBeforeTimeout(store.KindList),
 			Do:    left.doBlockingPop,
 			Event: "lpop", OtherEvent: "lpop",
@@ -27,8 +27,8 @@ func waitingListCommands() []*command.Spec {
 		},
 		{
 			Name: "brpop", Like: "blpop",
-			Summary: "Removes the last element of the first list that has any, " +
-				"and returns the list's key and it. Waits until there is one.",
+			Summary: "Pops an element from the tail of the first non-empty list and returns it with the " +
+				"list's key. Blocks until an element is available.",
 			Do:    right.doBlockingPop,
 			Event: "rpop", OtherEvent: "rpop",
 		},

@@ -29,7 +29,7 @@ func TestSRandMember_MembersAreDifferentAndComeFromTheSet(t *testing.T) {
 	for count := range 51 {
 		got := members(x.Line(fmt.Sprint("SRANDMEMBER s ", count)))
 		if len(slices.Compact(slices.Clone(got))) != count {
-			t.Fatalf("SRANDMEMBER s %d returns %v", count, got)
+			t.Fatalf("SRANDMEMBER s %d = %v, want %d distinct members", count, got, count)
 		}
 	}
 	var popped []string
@@ -38,10 +38,10 @@ func TestSRandMember_MembersAreDifferentAndComeFromTheSet(t *testing.T) {
 		popped = append(popped, members(x.Line("SPOP s 7"))...)
 	}
 	if slices.Sort(popped); !slices.Equal(popped, all) {
-		t.Fatalf("popped were %v", popped)
+		t.Fatalf("SPOP returned %v in total, want %v", popped, all)
 	}
 	if got := x.Line("EXISTS s"); got != ":0\r\n" {
-		t.Fatalf("EXISTS after all members were popped: %q", got)
+		t.Fatalf("EXISTS after popping all members = %q, want 0", got)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestSRandMember_RepeatedMembersHaveALimit(t *testing.T) {
 	// Preallocate the buffer, because growing it would dominate the test's run time.
 	x.W.Buf = make([]byte, 0, 128<<20)
 	if got, want := x.Line("SRANDMEMBER s -9223372036854775807"), "-ERR value is out of range\r\n"; got != want {
-		t.Fatalf("the reply is %.100q", got)
+		t.Fatalf("SRANDMEMBER with a huge negative count = %.100q, want %q", got, want)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestSAdd_OfAnExistingMemberChangesNothing(t *testing.T) {
 	before := version()
 	x.Line("SADD s b a")
 	if got := version(); got != before {
-		t.Fatalf("the version went from %q to %q", before, got)
+		t.Fatalf("SADD of existing members changed the version from %q to %q, want it unchanged", before, got)
 	}
 }
 
@@ -99,7 +99,8 @@ func TestCombinations_AgreeWithArithmeticAtAllSizes(t *testing.T) {
 			// SINTER looks up each member, so it also detects a member that is stored at the wrong
 			// position in the tree.
 			if got := members(x.Line("SINTER result result")); !slices.Equal(got, want) {
-				t.Errorf("%s with the sizes %v stored %d members, want %d others", line, sizes, len(got), len(want))
+				t.Errorf("%s with sizes %v stored the wrong members: got %d, want %d",
+					line, sizes, len(got), len(want))
 			}
 		}
 	}

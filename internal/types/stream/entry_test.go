@@ -24,10 +24,11 @@ func TestStreamEntry_KeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
 			for _, b := range []streamID{{number(), number()}, {a.Ms, number()}, {s.base, number()}} {
 				order := cmp.Or(cmp.Compare(a.Ms, b.Ms), cmp.Compare(a.Seq, b.Seq))
 				if a.less(b) != (order < 0) {
-					t.Fatalf("%v less than %v: %v", a, b, a.less(b))
+					t.Fatalf("%v.less(%v) = %v, want %v", a, b, a.less(b), order < 0)
 				}
 				if key := s.entryKey(b); s.idOf(key) != b || bytes.Compare(s.entryKey(a), key) != order {
-					t.Fatalf("%v has the key %x, %v has %x", a, s.entryKey(a), b, key)
+					t.Fatalf("%v has key %x and %v has key %x, want keys that decode to their IDs and "+
+						"sort in ID order", a, s.entryKey(a), b, key)
 				}
 			}
 		}
@@ -47,7 +48,8 @@ func TestStreamEntry_EntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
 				got = append(got, r.next(nil))
 			}
 			if !slices.EqualFunc(got, want, bytes.Equal) || len(f.shapes) > maxShapeBytes {
-				t.Fatalf("%q, want %q; %d bytes of shapes", got, want, len(f.shapes))
+				t.Fatalf("decoded fields = %q, want %q (shapes use %d bytes, which must not exceed maxShapeBytes)",
+					got, want, len(f.shapes))
 			}
 		}
 	})
@@ -76,6 +78,6 @@ func TestMemoryUsage_CountsPendingEntries(t *testing.T) {
 	x.Line("XADD s * a b")
 	before := x.Line("MEMORY USAGE s")
 	if x.Line("XREADGROUP GROUP g c STREAMS s >"); x.Line("MEMORY USAGE s") == before {
-		t.Errorf("%q with and without a pending entry", before)
+		t.Errorf("MEMORY USAGE = %q both before and after a delivery, want it to include the pending entry", before)
 	}
 }

@@ -38,14 +38,14 @@ func (s script) values(line string) string {
 func (s script) want(line, values string) {
 	s.t.Helper()
 	if got := s.values(line); got != values {
-		s.t.Errorf("%s: %q, want %q", line, got, values)
+		s.t.Errorf("%s = %q, want %q", line, got, values)
 	}
 }
 
 func (s script) wantPart(line, part string) {
 	s.t.Helper()
 	if got := s.values(line); !strings.Contains(got, part) {
-		s.t.Errorf("%s: %q lacks %q", line, got, part)
+		s.t.Errorf("%s = %q, want it to contain %q", line, got, part)
 	}
 }
 
@@ -53,7 +53,7 @@ func (s script) restore(key, payload string) {
 	s.t.Helper()
 	args := [][]byte{[]byte("RESTORE"), []byte(key), []byte("0"), []byte(payload), []byte("REPLACE")}
 	if got := s.Run(args); got != "+OK\r\n" {
-		s.t.Fatal(got)
+		s.t.Fatalf("RESTORE %s = %q, want OK", key, got)
 	}
 }
 

@@ -71,7 +71,7 @@ func TestXGroup_GroupsStayConsistent(t *testing.T) {
 		x.Line("XGROUP DESTROY s gc")
 		withStream(x, func(s *stream) {
 			if n := s.side.Len(); n != 1 {
-				t.Errorf("%d keys are left in the Side without groups, want 1", n)
+				t.Errorf("side collection has %d records after destroying all groups, want 1", n)
 			}
 		})
 	}
@@ -103,22 +103,25 @@ func checkSide(t *testing.T, x *commandtest.Executor, after string) {
 			}
 			g := groups[binary.BigEndian.Uint32(rest)]
 			if g == nil {
-				t.Fatalf("after %s: a key %x of a group that does not exist", after, e.Key)
+				t.Fatalf("after %s: record %x belongs to a group that does not exist", after, e.Key)
 			}
 			switch rest = rest[4:]; kind {
 			case sideConsumer:
 				if c := g.consumer(rest); string(g.nameOf(c.number)) != string(rest) {
-					t.Fatalf("after %s: consumer %d is %s and %s", after, c.number, rest, g.nameOf(c.number))
+					t.Fatalf("after %s: consumer %d is named %s, but its name record holds %s",
+						after, c.number, rest, g.nameOf(c.number))
 				}
 			case sidePending:
 				p := pendingOf(streamIDOf(rest), e.Value)
 				if _, ok := s.side.Get(p.id.append(s.key(sideOwned, g.number, p.consumer))); !ok || g.nameOf(p.consumer) == nil {
-					t.Fatalf("after %s: the pending entry %v is not with its consumer %d", after, p.id, p.consumer)
+					t.Fatalf("after %s: pending entry %v is not indexed under its consumer %d, or the "+
+						"consumer does not exist", after, p.id, p.consumer)
 				}
 			}
 		}
 		if kinds[sidePending] != kinds[sideOwned] || kinds[sideName] != kinds[sideGroup]+kinds[sideConsumer] {
-			t.Fatalf("after %s: the numbers of keys do not fit together: %v", after, kinds)
+			t.Fatalf("after %s: record counts by kind = %v, want one owner per pending entry and one name "+
+				"per group and consumer", after, kinds)
 		}
 	})
 }
@@ -135,7 +138,7 @@ func TestXTrim_ApproximateTrimmingRemovesWholeNodes(t *testing.T) {
 		{"XTRIM s MAXLEN ~ 0 LIMIT 100", ":100"}, {"XTRIM s MAXLEN ~ 0 LIMIT 29", ":0"}, {"XTRIM s MAXLEN ~ 0", ":30"},
 	} {
 		if got := x.Line(test.request); got != test.reply+"\r\n" {
-			t.Errorf("%s: %q, want %s", test.request, got, test.reply)
+			t.Errorf("%s = %q, want %s", test.request, got, test.reply)
 		}
 	}
 }
@@ -160,7 +163,7 @@ func TestXAdd_ApproximateTrimmingConsidersTheSizeOfEntries(t *testing.T) {
 			longest = max(longest, length)
 		}
 		if longest != test.want {
-			t.Errorf("%+v: the stream had up to %d entries", test, longest)
+			t.Errorf("%+v: maximum stream length = %d, want %d", test, longest, test.want)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestBitOp_AgreesWithALoopOverBytes(t *testing.T) {
 			}
 			x.Line("BITOP " + name + " result a b c")
 			if got := x.Line("GET result"); got != resptest.Bulk(want) {
-				t.Fatalf("BITOP %s of %x gave %q, want %q", name, padded, got, want)
+				t.Fatalf("BITOP %s of %x = %q, want %q", name, padded, got, want)
 			}
 			if got := x.Line("BITCOUNT result"); got != fmt.Sprintf(":%d\r\n", ones) {
 				t.Fatalf("BITCOUNT of %x = %q, want %d", want, got, ones)

@@ -18,12 +18,12 @@ import (
 const testSyntax = "IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest"
 
 func comparingCommands() []*command.Spec {
-	const compared = "O(N), N being the length of the value"
+	const compared = "O(N) where N is the length of the value"
 	return []*command.Spec{
 		{
 			Name: "digest", Flags: command.FastRead,
 			Since: "8.4.0", Complexity: compared, Syntax: "key",
-			Summary:   "Returns the hash (XXH3) of a value, for the options IFDEQ and IFDNE.",
+			Summary:   "Returns the XXH3 hash of a string, for use with the IFDEQ and IFDNE options.",
 			Do:        doDigest,
 			Unbounded: command.AlwaysUnbounded,
 		},
@@ -32,14 +32,14 @@ func comparingCommands() []*command.Spec {
 			KeyFlags: "RW delete variable_flags", KeyFlagsOf: delEXKeyFlags,
 			Since: "8.4.0", Complexity: "O(1); with a digest " + compared,
 			Syntax:    "key condition:[" + testSyntax + "]",
-			Summary:   "Removes a key, optionally only if its value or digest is or is not a certain one.",
+			Summary:   "Deletes a key, optionally depending on whether its value or digest matches an argument.",
 			Do:        doDelEX,
 			Unbounded: func(args [][]byte) bool { return len(args) > 2 && testOf(args[2]).hasDigest() },
 		},
 		{
 			Name: "delifeq", Flags: command.FastWrite, KeyFlags: "RW delete",
 			Since: "9.0.0", Syntax: "key value",
-			Summary: "Removes a key if it has this value, as in Valkey.",
+			Summary: "Deletes a key if its value equals the argument, as in Valkey.",
 			Do:      doDelIfEqual,
 		},
 	}

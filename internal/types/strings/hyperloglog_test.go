@@ -28,7 +28,7 @@ func pfadd(x *commandtest.Executor, elements [][]byte) string {
 func withDenseSketch(t *testing.T) (*commandtest.Executor, []byte) {
 	value, _, err := hyperloglog.Add(hyperloglog.New(), visitors(0, 2000)...)
 	if err != nil || !hyperloglog.IsDense(value) {
-		t.Fatalf("2,000 elements gave no dense value: %v", err)
+		t.Fatalf("adding 2,000 elements did not produce a dense HyperLogLog (error: %v)", err)
 	}
 	value[hyperloglog.StaleAt] = 0
 	x := commandtest.New(t, types.Table(), 2)
@@ -53,11 +53,12 @@ func TestPFAdd_InPlaceGivesTheBytesOfACopy(t *testing.T) {
 		var reply string
 		events := x.Events(func() { reply = pfadd(x, elements) })
 		if reply != wantReply || events != wantEvents {
-			t.Fatalf("PFADD from %d replied %q with the events %q, want %q with %q",
+			t.Fatalf("PFADD of elements starting at %d = %q with events %q, want %q with events %q",
 				from, reply, events, wantReply, wantEvents)
 		}
 		if x.Line("GET sketch") != resptest.Bulk(value) {
-			t.Fatalf("after PFADD from %d, the value differs from the result of Add", from)
+			t.Fatalf("after PFADD of elements starting at %d, the value differs from the result of "+
+				"hyperloglog.Add", from)
 		}
 	}
 	if got := x.Line("TTL sketch"); got != ":100\r\n" {
@@ -75,7 +76,7 @@ func TestPFAdd_InPlaceLeavesSnapshotsAndCopiesAlone(t *testing.T) {
 		t.Errorf("the snapshot has %d entries, want one with the value from before PFADD", len(entries))
 	}
 	if x.Line("GET copy") != resptest.Bulk(before) {
-		t.Error("PFADD has changed a copy of its key")
+		t.Error("PFADD modified a copy of the key, want the copy unchanged")
 	}
 }
 
@@ -88,12 +89,12 @@ func TestPFAdd_InPlaceCanBeRolledBack(t *testing.T) {
 	undo.Save(stripe, hash, key)
 	x.Data.UnlockAll()
 	if got := pfadd(x, visitors(2000, 3000)); got != ":1\r\n" {
-		t.Fatalf("PFADD of new elements replied %q, want 1", got)
+		t.Fatalf("PFADD of new elements = %q, want 1", got)
 	}
 	x.Data.LockAll()
 	undo.Restore()
 	x.Data.UnlockAll()
 	if x.Line("GET sketch") != resptest.Bulk(before) {
-		t.Error("the value after the rollback differs from the one before PFADD")
+		t.Error("rollback did not restore the value from before PFADD")
 	}
 }

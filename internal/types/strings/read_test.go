@@ -45,7 +45,8 @@ func TestGet_StaysWithinTheLimitsOfItsReply(t *testing.T) {
 		call.Read(x.Commands.Find("get"), bytes.Fields([]byte("GET k")), &x.W, x, x.Now, 1)
 		x.Data.UnlockAll()
 		if !bytes.HasPrefix(x.W.Buf, []byte(c.want)) || payer.remaining != c.remaining {
-			t.Errorf("%+v: %.80q, and the account has %d bytes", c, x.W.Buf, payer.remaining)
+			t.Errorf("%+v: GET = %.80q with %d bytes left in the account, want prefix %q and %d bytes",
+				c, x.W.Buf, payer.remaining, c.want, c.remaining)
 		}
 	}
 }
@@ -63,6 +64,6 @@ func TestGet_DoesNotAllocate(t *testing.T) {
 		call.Read(spec, args, &x.W, x, x.Now, 1)
 	})
 	if allocations != 0 {
-		t.Errorf("%v allocations", allocations)
+		t.Errorf("GET made %v allocations, want 0", allocations)
 	}
 }

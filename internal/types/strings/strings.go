@@ -7,12 +7,14 @@ import (
 )
 
 func moreStringCommands() []*command.Spec {
-	const every = "O(N), N being the number of keys"
+	const every = "O(N) where N is the number of keys"
 	return []*command.Spec{
 		{
 			Name: "setrange", Flags: command.GrowingWrite, KeyFlags: "RW update",
-			Since: "2.2.0", Complexity: "O(N), N being the number of bytes written", Syntax: "key offset:integer value",
-			Summary:      "Overwrites a part of a string, which grows with zero bytes if needed.",
+			Since: "2.2.0", Complexity: "O(N) where N is the number of bytes written",
+			Syntax: "key offset:integer value",
+			Summary: "Overwrites part of a string at an offset, padding the string with zero " +
+				"bytes if necessary.",
 			Do:           doSetRange,
 			ExceedsRedis: setRangeExceedsRedis,
 			Growth:       setRangeGrowth,
@@ -20,20 +22,20 @@ func moreStringCommands() []*command.Spec {
 		{
 			Name: "substr", Like: "getrange",
 			Since:   "1.0.0",
-			Summary: "Returns a part of the value of a key: the old name of GETRANGE.",
+			Summary: "Returns a substring of a string. This is the old name of GETRANGE.",
 		},
 		{
 			Name: "incrbyfloat", Flags: command.FastGrowingWrite,
 			KeyFlags: "RW access update",
 			Since:    "2.6.0", Syntax: "key increment:double",
-			Summary: "Adds a floating-point number to the number at a key.",
+			Summary: "Increments a key's numeric value by a floating-point amount.",
 			Do:      doIncrByFloat,
 		},
 		{
 			Name: "msetnx", Flags: command.GrowingWrite, KeyFlags: "OW insert",
 			LastKey: -1, KeyStep: 2,
 			Since: "1.0.1", Complexity: every, Syntax: "data:(key value)...",
-			Summary: "Sets the values of several keys if none of them exists.",
+			Summary: "Sets the string values of multiple keys, but only if none of the keys exist.",
 			Do:      doMSetNX,
 			Event:   "set", OtherEvent: "set",
 		},
@@ -44,14 +46,14 @@ func moreStringCommands() []*command.Spec {
 			Since:    "8.4.0", Complexity: every,
 			Syntax: "numkeys:integer data:(key value)... condition:[NX | XX] expiration:[" +
 				parse.ExpirySyntax + " | KEEPTTL]",
-			Summary: "Sets the values of several keys, optionally with a condition and an expiry for all.",
+			Summary: "Sets the string values of multiple keys, with an optional condition and a shared expiry.",
 			Do:      doMSetEX,
 			Event:   "set", OtherEvent: "set",
 		},
 		{
 			Name: "lcs", Flags: command.FlagReadOnly,
 			LastKey: 2,
-			Since:   "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
+			Since:   "7.0.0", Complexity: "O(N*M) where N and M are the lengths of the two strings",
 			Syntax:  "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
 			Summary: "Finds the longest common subsequence of two strings.",
 			Do:      doLCS,

@@ -20,7 +20,7 @@ func Type() *command.Type {
 		Family: command.Family{
 			Groups: []command.Group{
 				{Name: "string", Title: "Strings", Category: "string"},
-				{Name: "bitmap", Title: "Bits of strings", Category: "bitmap"},
+				{Name: "bitmap", Title: "Bitmaps", Category: "bitmap"},
 				{Name: "hyperloglog", Title: "HyperLogLog", Category: "hyperloglog"},
 			},
 			Commands: slices.Concat(

@@ -14,12 +14,11 @@ import (
 
 func sortedCombinations() []*command.Spec {
 	const (
-		union = "O(N + M log M), N being the number of members " +
-			"in all sources and M the number of members in the result"
-		inter = "O(N*K + M log M), N being the size of the smallest source, " +
-			"K the number of sources and M the number of members in the result"
-		diff = "O(N*K + M log M), N being the size of the first source, " +
-			"K the number of sources and M the number of members in the result"
+		union = "O(N + M log M) where N is the total number of members in all sources and M is the size of the result"
+		inter = "O(N*K + M log M) where N is the size of the smallest source, K is the number of sources " +
+			"and M is the size of the result"
+		diff = "O(N*K + M log M) where N is the size of the first source, K is the number of sources and M " +
+			"is the size of the result"
 		sources = "numkeys:integer key..."
 		weights = " [WEIGHTS weight:double...] [AGGREGATE aggregate:(SUM | MIN | MAX | COUNT)]"
 	)
@@ -28,42 +27,43 @@ func sortedCombinations() []*command.Spec {
 			Name: "zunion", Flags: command.FlagReadOnly,
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
 			Since:    "6.2.0", Complexity: union, Syntax: sources + weights + " [WITHSCORES]",
-			Summary: "Returns the members of several sorted sets.",
+			Summary: "Returns the union of the given sorted sets.",
 			Do:      inAny.reply,
 		},
 		{
 			Name: "zinter", Like: "zunion", Complexity: inter,
-			Summary: "Returns the members that several sorted sets have in common.",
+			Summary: "Returns the intersection of the given sorted sets.",
 			Do:      inEach.reply,
 		},
 		{
 			Name: "zdiff", Like: "zunion", Complexity: diff, Syntax: sources + " [WITHSCORES]",
-			Summary: "Returns the members of the first sorted set that no other one has.",
+			Summary: "Returns the members of the first sorted set that are not in any of the others.",
 			Do:      onlyFirst.reply,
 		},
 		{
 			Name: "zintercard", Like: "zinter", Since: "7.0.0", Syntax: sources + " [LIMIT limit:integer]",
-			Summary: "Returns how many members several sorted sets have in common.",
+			Summary: "Returns the size of the intersection of the given sorted sets.",
 			Do:      doZInterCard,
 		},
 		{
 			Name: "zunionstore", Flags: command.GrowingWrite,
 			KeySpecs: []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
 			Since:    "2.0.0", Complexity: union, Syntax: "destination:key " + sources + weights,
-			Summary: "Stores the members of several sorted sets and returns their number.",
+			Summary: "Stores the union of the given sorted sets in a key and returns its size.",
 			Do:      inAny.store,
 			Growth:  command.GrowthOfResult,
 		},
 		{
 			Name: "zinterstore", Like: "zunionstore", Complexity: inter,
-			Summary: "Stores the members that several sorted sets have in common and returns their number.",
+			Summary: "Stores the intersection of the given sorted sets in a key and returns its size.",
 			Do:      inEach.store,
 		},
 		{
 			Name: "zdiffstore", Like: "zunionstore",
 			Since: "6.2.0", Complexity: diff, Syntax: "destination:key " + sources,
-			Summary: "Stores the members of the first sorted set that no other one has and returns their number.",
-			Do:      onlyFirst.store,
+			Summary: "Stores the members of the first sorted set that are not in any of the others, and " +
+				"returns their count.",
+			Do: onlyFirst.store,
 		},
 	}
 }

@@ -9,14 +9,14 @@ import (
 )
 
 func sortedMembers() []*command.Spec {
-	const logarithmic = "O(log N), N being the size of the sorted set"
+	const logarithmic = "O(log N) where N is the size of the sorted set"
 	return []*command.Spec{
 		{
 			Name: "zrem", Flags: command.FastWrite, KeyFlags: "RW delete",
 			Since:      "1.2.0",
-			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
+			Complexity: "O(M log N) where M is the number of members given and N is the size of the sorted set",
 			Syntax:     "key member...",
-			Summary:    "Removes members from a sorted set and returns how many it had.",
+			Summary:    "Removes members from a sorted set and returns the number removed.",
 			Do:         func(c *command.Call) { collection.RemoveNamed(c, openSorted(c)) },
 			Element:    2,
 		},
@@ -29,41 +29,41 @@ func sortedMembers() []*command.Spec {
 		{
 			Name: "zscore", Flags: command.FastRead,
 			Since: "1.2.0", Syntax: "key member",
-			Summary: "Returns the score of a member.",
+			Summary: "Returns a member's score.",
 			Do:      doZScore,
 			Element: 2,
 		},
 		{
 			Name: "zmscore", Flags: command.FastRead,
-			Since: "6.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key member...",
-			Summary: "Returns the scores of several members.",
+			Since: "6.2.0", Complexity: "O(N) where N is the number of members requested", Syntax: "key member...",
+			Summary: "Returns the scores of multiple members.",
 			Do:      doZMScore,
 		},
 		{
 			Name: "zrank", Flags: command.FastRead,
 			Since: "2.0.0", Complexity: logarithmic, Syntax: "key member [WITHSCORE]",
-			Summary: "Returns the rank of a member: 0 for the lowest score.",
+			Summary: "Returns a member's rank, where rank 0 has the lowest score.",
 			Do:      func(c *command.Call) { rankMember(c, false) },
 			Element: 2,
 		},
 		{
 			Name: "zrevrank", Like: "zrank",
-			Summary: "Returns the rank of a member in the reverse order: 0 for the highest score.",
+			Summary: "Returns a member's rank in reverse order, where rank 0 has the highest score.",
 			Do:      func(c *command.Call) { rankMember(c, true) },
 		},
 		{
 			Name: "zrandmember", Flags: command.FlagReadOnly,
-			Since: "6.2.0", Complexity: "O(N), N being the number of members returned",
+			Since: "6.2.0", Complexity: "O(N) where N is the number of members returned",
 			Syntax: "key options:[count [WITHSCORES]]",
-			Summary: "Returns random members of a sorted set; " +
-				"with a negative count, a member may be returned several times.",
+			Summary: "Returns random members of a sorted set. With a negative count, the same member may " +
+				"appear more than once.",
 			Tips: "nondeterministic_output",
 			Do:   doZRandMember,
 		},
 		{
 			Name: "zscan", Flags: command.FlagReadOnly,
 			Since: "2.8.0", Complexity: "O(1) per call", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
-			Summary: "Lists the members of a sorted set and their scores page by page.",
+			Summary: "Iterates over the members and scores of a sorted set, one page at a time.",
 			Tips:    "nondeterministic_output",
 			Do:      func(c *command.Call) { collection.Scan(c, store.KindSorted) },
 			Traits:  command.ReturnsPages,

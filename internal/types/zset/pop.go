@@ -9,19 +9,19 @@ import (
 )
 
 func sortedPops() []*command.Spec {
-	const complexity = "O(M log N), M being the number of members returned and N the size of the sorted set"
+	const complexity = "O(M log N) where M is the number of members returned and N is the size of the sorted set"
 	return []*command.Spec{
 		{
 			Name: "zpopmin", Flags: command.FastWrite, KeyFlags: "RW access delete",
 			Unbounded: command.UnboundedWithCount,
 			Since:     "5.0.0", Complexity: complexity, Syntax: "key [count]",
-			Summary:     "Removes the members with the lowest scores and returns them.",
+			Summary:     "Removes and returns the members with the lowest scores.",
 			Do:          lowest.doPop,
 			ReturnsData: true,
 		},
 		{
 			Name: "zpopmax", Like: "zpopmin",
-			Summary: "Removes the members with the highest scores and returns them.",
+			Summary: "Removes and returns the members with the highest scores.",
 			Do:      highest.doPop,
 		},
 		{
@@ -29,10 +29,10 @@ func sortedPops() []*command.Spec {
 			Flags:    command.FlagWrite,
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},
 			Since:    "7.0.0",
-			Complexity: "O(K + M log N), K being the number of keys, " +
-				"M the number of members returned and N the size of the sorted set",
+			Complexity: "O(K + M log N) where K is the number of keys, M is the number of members returned " +
+				"and N is the size of the sorted set",
 			Syntax:      "numkeys:integer key... where:(MIN | MAX) [COUNT count]",
-			Summary:     "Removes members from the first sorted set that has any, and returns its key and them.",
+			Summary:     "Pops members from the first non-empty sorted set and returns them with its key.",
 			Do:          doZMPop,
 			EventOf:     multiPopEvent,
 			ReturnsData: true,

@@ -18,10 +18,10 @@ func waitingSortedCommands() []*command.Spec {
 			KeyFlags:   "RW access delete",
 			LastKey:    -2,
 			Since:      "5.0.0",
-			Complexity: "O(log N), N being the size of the sorted set",
+			Complexity: "O(log N) where N is the size of the sorted set",
 			Syntax:     "key... timeout",
-			Summary: "Removes the member with the lowest score from " +
-				"the first sorted set that has any. Waits until there is one.",
+			Summary: "Pops the member with the lowest score from the first non-empty sorted set. Blocks " +
+				"until a member is available.",
 			Wait:  collection.WaitBeforeTimeout(store.KindSorted),
 			Do:    lowest.doBlockingPop,
 			Event: "zpopmin", OtherEvent: "zpopmin",
@@ -29,8 +29,8 @@ func waitingSortedCommands() []*command.Spec {
 		},
 		{
 			Name: "bzpopmax", Like: "bzpopmin",
-			Summary: "Removes the member with the highest score from " +
-				"the first sorted set that has any. Waits until there is one.",
+			Summary: "Pops the member with the highest score from the first non-empty sorted set. Blocks " +
+				"until a member is available.",
 			Do:    highest.doBlockingPop,
 			Event: "zpopmax", OtherEvent: "zpopmax",
 		},

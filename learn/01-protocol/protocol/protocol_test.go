@@ -20,7 +20,7 @@ func TestReadFrame_FindsTheBordersHoweverTheBytesArrive(t *testing.T) {
 		network io.Reader
 		advice  string
 	}{
-		{strings.NewReader(stream), "Read 4 bytes, take them as a big-endian length, and read exactly so many more."},
+		{strings.NewReader(stream), "Read 4 bytes, take them as a big-endian length, and then read that many bytes."},
 		{iotest.OneByteReader(strings.NewReader(stream)), "Here each Read returns one byte. Use io.ReadFull."},
 		{
 			iotest.DataErrReader(strings.NewReader(stream)),
@@ -33,7 +33,8 @@ func TestReadFrame_FindsTheBordersHoweverTheBytesArrive(t *testing.T) {
 			}
 		}
 		if _, err := ReadFrame(c.network); !errors.Is(err, io.EOF) {
-			t.Fatalf("after the last frame, the error is %v; want io.EOF, so that a server sees a clean end", err)
+			t.Fatalf("after the last frame, ReadFrame returned %v; want io.EOF, so that the server can "+
+				"detect a clean end", err)
 		}
 	}
 }
@@ -42,20 +43,20 @@ func TestReadFrame_ReportsAFrameThatIsCutOff(t *testing.T) {
 	const frame = "\x00\x00\x00\x03one"
 	for length := 1; length < len(frame); length++ {
 		if _, err := ReadFrame(strings.NewReader(frame[:length])); !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Fatalf("the stream ends after %d of 7 bytes, and the error is %v; want io.ErrUnexpectedEOF.\n"+
-				"Note that io.ReadFull returns io.EOF if it gets no byte at all.", length, err)
+			t.Fatalf("the stream ended after %d of 7 bytes, and ReadFrame returned %v; want "+
+				"io.ErrUnexpectedEOF.\nio.ReadFull returns io.EOF if it reads no bytes at all.", length, err)
 		}
 	}
 }
 
 func TestReadFrame_ChecksTheLengthBeforeItReadsOn(t *testing.T) {
 	if _, err := ReadFrame(strings.NewReader("\x00\x01\x00\x01")); !errors.Is(err, ErrTooLarge) {
-		t.Fatalf("a header announces MaxFrameBytes+1 bytes, and the error is %v; want ErrTooLarge.\n"+
+		t.Fatalf("for a length of MaxFrameBytes+1, ReadFrame returned %v; want ErrTooLarge.\n"+
 			"Compare the length with the limit before you allocate or read the payload.", err)
 	}
 	var stream bytes.Buffer
 	if err := WriteFrame(&stream, make([]byte, MaxFrameBytes+1)); !errors.Is(err, ErrTooLarge) {
-		t.Fatalf("WriteFrame of too many bytes: %v", err)
+		t.Fatalf("WriteFrame of MaxFrameBytes+1 bytes returned %v; want ErrTooLarge", err)
 	}
 	if err := WriteFrame(&stream, make([]byte, MaxFrameBytes)); err != nil {
 		t.Fatal(err)
@@ -72,11 +73,12 @@ func TestReadFrame_AllocatesNothingForAHugeLength(t *testing.T) {
 		_, err := ReadFrame(strings.NewReader(header))
 		runtime.ReadMemStats(&after)
 		if !errors.Is(err, ErrTooLarge) {
-			t.Fatalf("for the header %q, the error is %v; want ErrTooLarge.\nThe length is an unsigned number.",
+			t.Fatalf("for the header %q, ReadFrame returned %v; want ErrTooLarge.\nThe length is unsigned.",
 				header, err)
 		}
 		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 1<<20 {
-			t.Fatalf("four bytes made ReadFrame allocate %d.\nCheck the length before you allocate.", allocated)
+			t.Fatalf("a four-byte header made ReadFrame allocate %d bytes.\n"+
+				"Check the length before you allocate.", allocated)
 		}
 	}
 }
@@ -86,7 +88,7 @@ func TestReadFrame_PassesOnAnErrorOfTheNetwork(t *testing.T) {
 	for _, start := range []string{"", "\x00\x00", "\x00\x00\x00\x03o"} {
 		_, err := ReadFrame(io.MultiReader(strings.NewReader(start), iotest.ErrReader(broken)))
 		if !errors.Is(err, broken) {
-			t.Fatalf("Read fails after %q, and ReadFrame returns: %v.\n"+
+			t.Fatalf("Read failed after %q, and ReadFrame returned %v.\n"+
 				"Return the reader's error. A timeout is not the end of the stream.", start, err)
 		}
 	}
@@ -100,7 +102,7 @@ func TestReadFrame_ReturnsBytesThatTheCallerMayKeep(t *testing.T) {
 	}
 	ReadFrame(stream)
 	if string(first) != "one" {
-		t.Fatalf("the second call has changed the first payload to %q.\nAllocate a new slice for each frame.", first)
+		t.Fatalf("the second call changed the first payload to %q.\nAllocate a new slice for each frame.", first)
 	}
 }
 
@@ -108,11 +110,11 @@ func TestRequest_SurvivesItsEncoding(t *testing.T) {
 	longest := strings.Repeat("k", MaxFrameBytes-requestHeaderBytes)
 	for _, want := range []Request{{Get, "", ""}, {Put, "a\x00b", "\n\xff"}, {Delete, longest, ""}} {
 		if got, err := DecodeRequest(want.Encode()); got != want || err != nil {
-			t.Errorf("%.40v came back as %.40v, %v", want, got, err)
+			t.Errorf("%.40v was encoded and then decoded as %.40v, %v; want the same request", want, got, err)
 		}
 	}
 	if err := (Request{Put, longest, "v"}).Check(); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("a request above the limit: %v", err)
+		t.Errorf("Check of an oversized request returned %v; want ErrTooLarge", err)
 	}
 }
 
@@ -124,10 +126,10 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if request, err := DecodeRequest(b); err == nil && !bytes.Equal(request.Encode(), b) {
-			t.Errorf("%q was decoded as %v", b, request)
+			t.Errorf("%q was decoded as the request %v, which encodes differently", b, request)
 		}
 		if reply, err := DecodeReply(b); err == nil && !bytes.Equal(reply.Encode(), b) {
-			t.Errorf("%q was decoded as %v", b, reply)
+			t.Errorf("%q was decoded as the reply %v, which encodes differently", b, reply)
 		}
 	})
 }

@@ -81,7 +81,7 @@ func ParseRequest(words []string) (Request, error) {
 	case len(words) == 2 && words[0] == "delete":
 		return Request{Op: Delete, Key: words[1]}, nil
 	}
-	return Request{}, errors.New("give one of: get KEY, put KEY VALUE, delete KEY")
+	return Request{}, errors.New("expected one of: get KEY, put KEY VALUE, delete KEY")
 }
 
 // String formats the request for display.

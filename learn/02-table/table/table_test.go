@@ -37,14 +37,14 @@ func TestTable_RemembersTheLastWrite(t *testing.T) {
 		{protocol.Put, "sky", "blue", "OK", "A Put stores the value, and returns OK without a value."},
 		{protocol.Get, "sky", "", `OK "blue"`, "A Get returns the stored value in Reply.Value."},
 		{protocol.Put, "sky", "", "OK", "A Put replaces the old value."},
-		{protocol.Get, "sky", "", "OK", "An empty value is a value. Use the second result of the map lookup."},
+		{protocol.Get, "sky", "", "OK", "An empty value is still a value. Use the second result of the map lookup."},
 		{protocol.Delete, "sky", "", "OK", "A Delete of an existing key returns OK."},
 		{protocol.Get, "sky", "", "not found", "A Delete removes the key from the map."},
 		{protocol.Delete, "sky", "", "not found", "A Delete of a missing key returns NotFound."},
-		{protocol.Put, "", "blank", "OK", "An empty key is a key."},
-		{protocol.Put, "sea", "green", "OK", "The table holds many keys."},
-		{protocol.Get, "sea", "", `OK "green"`, "The table holds many keys."},
-		{protocol.Get, "sea", "", `OK "green"`, "A Get changes nothing."},
+		{protocol.Put, "", "blank", "OK", "The empty string is a valid key."},
+		{protocol.Put, "sea", "green", "OK", "The table must be able to hold more than one key."},
+		{protocol.Get, "sea", "", `OK "green"`, "The table must be able to hold more than one key."},
+		{protocol.Get, "sea", "", `OK "green"`, "A Get must not modify the table."},
 		{protocol.Delete, "sea", "", "OK", "A Delete returns OK without a value."},
 		{protocol.Get, "", "", `OK "blank"`, "A Delete removes only its own key."},
 	} {
@@ -94,17 +94,17 @@ func TestTable_HoldsTheRightLockForTheWholeRequest(t *testing.T) {
 	}
 	for range 100 {
 		if early, _ := whileLocked(&table.mu, table, get, 1); early > 0 {
-			t.Fatal("a Get has not waited for a writer.\nA read needs a lock, too: t.mu.RLock.")
+			t.Fatal("a Get did not wait for a writer.\nReads need a lock too, so use t.mu.RLock.")
 		}
 		for _, write := range []protocol.Request{put, remove} {
 			if early, _ := whileLocked(table.mu.RLocker(), table, write, 1); early > 0 {
-				t.Fatalf("%v has not waited for a reader.\nA write needs t.mu.Lock. RLock is not enough.", write)
+				t.Fatalf("%v did not wait for a reader.\nA write needs t.mu.Lock. RLock is not enough.", write)
 			}
 		}
 		do(t, table, put)
 		if _, ok := whileLocked(&table.mu, table, remove, 4); ok != 1 {
-			t.Fatalf("4 clients delete the same key, and %d get OK; want 1.\n"+
-				"Hold the write lock from the lookup until the removal.", ok)
+			t.Fatalf("4 clients deleted the same key, and %d of them got OK; want 1.\n"+
+				"Hold the write lock across both the lookup and the removal.", ok)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func TestTable_LetsOnlyOneOfManyClientsDeleteAKey(t *testing.T) {
 		clients.Wait()
 	}
 	if deleted.Load() != keys {
-		t.Fatalf("%d keys were put, and %d deletions returned OK.\n"+
-			"Hold the write lock from the lookup until the removal.", keys, deleted.Load())
+		t.Fatalf("the table had %d keys, but %d deletes returned OK.\n"+
+			"Hold the write lock across both the lookup and the removal.", keys, deleted.Load())
 	}
 }

@@ -72,12 +72,13 @@ func TestServeConn_AnswersEachRequestInOrder(t *testing.T) {
 		send(conn, get)
 		expect(t, conn, protocol.NotFound, "Read a frame, decode it, call store.Do, and write the reply as a frame.")
 		send(conn, put, get)
-		expect(t, conn, protocol.OK, "A connection carries many requests: loop.")
+		expect(t, conn, protocol.OK, "A connection carries many requests, so use a loop.")
 		expect(t, conn, protocol.OK, "Two requests arrived together. Create a bufio.Reader once, before the loop.")
 		synctest.Wait()
 		conn.Close()
 		if err := result(); err != nil {
-			t.Fatalf("the client has closed the connection, and the result is: %v; want nil.\nio.EOF is no failure.", err)
+			t.Fatalf("the client closed the connection, and serveConn returned %v; want nil.\n"+
+				"io.EOF is not a failure.", err)
 		}
 	})
 }
@@ -86,10 +87,11 @@ func TestServeConn_SurvivesABadRequestButNotABadFrame(t *testing.T) {
 	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
 		send(conn, []byte("?"), put)
 		expect(t, conn, protocol.Invalid, "If DecodeRequest fails, reply with protocol.Failure(protocol.Invalid, err).")
-		expect(t, conn, protocol.OK, "After an invalid request, go on with the next one.")
+		expect(t, conn, protocol.OK, "After an invalid request, continue with the next one.")
 		go conn.Write([]byte{0xff, 0xff, 0xff, 0xff})
 		if err := result(); !errors.Is(err, protocol.ErrTooLarge) {
-			t.Fatalf("after a frame of 4 GiB, the result is: %v.\nReturn the error of ReadFrame.", err)
+			t.Fatalf("after a header for a 4 GiB frame, serveConn returned %v.\n"+
+				"Return the error from ReadFrame.", err)
 		}
 	})
 }
@@ -98,11 +100,12 @@ func TestServeConn_DropsOnlyASilentClient(t *testing.T) {
 	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
 		for range 3 {
 			send(conn, put)
-			expect(t, conn, protocol.OK, "A client that keeps sending may stay. Set a new deadline for each request.")
+			expect(t, conn, protocol.OK, "An active client must stay connected. Set a new deadline for each request.")
 			time.Sleep(idleTimeout - time.Second) // simulated time
 		}
 		if err := result(); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatalf("the client is silent, and the result is: %v.\nCall conn.SetDeadline before each request.", err)
+			t.Fatalf("the client went idle, and serveConn returned %v.\n"+
+				"Call conn.SetDeadline before each request.", err)
 		}
 	})
 }
@@ -112,7 +115,7 @@ func TestServeConn_DropsAClientThatDoesNotRead(t *testing.T) {
 		start := time.Now()
 		send(conn, get)
 		if err := result(); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) > idleTimeout {
-			t.Fatalf("the client never reads its reply, and after %v the result is: %v.\n"+
+			t.Fatalf("the client never read its reply, and after %v, serveConn returned %v.\n"+
 				"Writing needs the deadline too: use SetDeadline, and return the error of WriteFrame.",
 				time.Since(start), err)
 		}
@@ -124,7 +127,8 @@ func TestServeConn_ReportsARequestThatIsCutOff(t *testing.T) {
 		conn.Write([]byte{0, 0})
 		conn.Close()
 		if err := result(); !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Fatalf("the client leaves inside a frame, and the result is: %v.\nOnly io.EOF is a clean end.", err)
+			t.Fatalf("the client disconnected in the middle of a frame, and serveConn returned %v.\n"+
+				"Only io.EOF is a clean end.", err)
 		}
 	})
 }
@@ -184,14 +188,14 @@ func TestServe_ServesOthersWhileOneClientStalls(t *testing.T) {
 		expect(t, conn, protocol.OK, "Each connection is served by serveConn, so make its tests pass first.")
 	}
 	if _, err := protocol.ReadFrame(dial()); !errors.Is(err, io.EOF) {
-		t.Errorf("a connection above the limit: %v; want it closed", err)
+		t.Errorf("reading from a connection beyond the limit returned %v; want io.EOF", err)
 	}
 
 	listener.Close()
 	if err := <-ended; err != nil {
-		t.Errorf("Serve returned %v", err)
+		t.Errorf("Serve returned %v after the listener was closed; want nil", err)
 	}
 	if _, err := protocol.ReadFrame(conn); !errors.Is(err, io.EOF) {
-		t.Errorf("a connection after the end of Serve: %v; want it closed", err)
+		t.Errorf("reading from a connection after Serve returned gave %v; want io.EOF", err)
 	}
 }

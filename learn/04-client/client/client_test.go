@@ -59,7 +59,7 @@ func do(t *testing.T, c *Client, request protocol.Request) protocol.Reply {
 	t.Helper()
 	reply := c.Do(request)
 	if !c.mu.TryLock() {
-		t.Fatalf("Do has returned %v, and c.mu is still locked.\nUnlock it before each return, or use defer.", reply)
+		t.Fatalf("Do returned %v, but c.mu is still locked.\nUnlock it before each return, or use defer.", reply)
 	}
 	c.mu.Unlock()
 	return reply
@@ -72,7 +72,8 @@ func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
 	wantOneConnection := func() {
 		t.Helper()
 		if n := e.connections.Load(); n != 1 {
-			t.Fatalf("the client has opened %d connections.\nKeep the connection in c.conn for the next request.", n)
+			t.Fatalf("the client opened %d connections; want 1.\n"+
+				"Keep the connection in c.conn for the next request.", n)
 		}
 	}
 	do(t, c, put("second"))
@@ -92,7 +93,7 @@ func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
 	}
 	callers.Wait()
 	if wrong.Load() > 0 {
-		t.Fatal("a goroutine did not get its own reply.\nHold c.mu from the request until the reply.")
+		t.Fatal("a goroutine did not get its own reply.\nHold c.mu from sending the request until the reply arrives.")
 	}
 	wantOneConnection()
 }
@@ -100,7 +101,8 @@ func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
 func TestClient_KnowsWhenNothingWasSent(t *testing.T) {
 	c := New("127.0.0.1:1", time.Minute) // Nothing listens on this port.
 	if reply := do(t, c, put("a")); reply.Status != protocol.Refused {
-		t.Fatalf("without a server, Do returned: %v.\nIf the dial fails, nothing was sent: that is Refused.", reply)
+		t.Fatalf("with no server running, Do returned: %v.\n"+
+			"If the dial fails, nothing was sent, so return Refused.", reply)
 	}
 	if reply := do(t, c, put(strings.Repeat("k", protocol.MaxFrameBytes))); reply.Status != protocol.Invalid {
 		t.Fatalf("a huge request returned: %v.\nIf request.Check fails, return Invalid before anything else.", reply)
@@ -113,7 +115,8 @@ func TestClient_NeverTakesALateReplyForTheNextOne(t *testing.T) {
 	reply := do(t, c, put("slow"))
 	close(e.release)
 	if reply.Status != protocol.Unknown {
-		t.Fatalf("after a timeout, Do returned: %v.\nThe server may still execute the request: that is Unknown.", reply)
+		t.Fatalf("after a timeout, Do returned: %v.\n"+
+			"The server may still execute the request, so return Unknown.", reply)
 	}
 	c.timeout = time.Minute
 	if reply := do(t, c, put("next")); reply.Value != "next" {
@@ -125,7 +128,7 @@ func TestClient_LimitsTheTimeForADial(t *testing.T) {
 	e, _ := start(t)
 	c := New(e.Addr().String(), -time.Second) // The timeout has already expired.
 	if reply := do(t, c, put("a")); reply.Status != protocol.Refused {
-		t.Fatalf("with no time for a dial, Do returned: %v; want Refused.\nDial with c.timeout.", reply)
+		t.Fatalf("with an expired dial timeout, Do returned: %v; want Refused.\nDial with c.timeout.", reply)
 	}
 }
 

@@ -75,7 +75,7 @@ func (s *Store) replay(record wal.Record) error {
 	if record.Index != s.index+1 {
 		// A store that is missing some of its data would return wrong results, so it is safer not
 		// to start at all.
-		return fmt.Errorf("the writes %d to %d are missing", s.index+1, record.Index-1)
+		return fmt.Errorf("writes %d to %d are missing", s.index+1, record.Index-1)
 	}
 	request, err := protocol.DecodeRequest(record.Payload)
 	if err != nil {

@@ -58,8 +58,9 @@ func TestStore_KeepsEachAcknowledgedWriteInAPowerCut(t *testing.T) {
 		s = open(t, afterPowerCut)
 		disk = afterPowerCut
 		if got := s.table.Copy(); !maps.Equal(got, c.want) {
-			t.Fatalf("%v returned OK, but after a power cut the table has %v; want %v.\n"+
-				"appendRecord only fills a queue in memory. Call s.log.Sync before you reply.", c.request, got, c.want)
+			t.Fatalf("%v returned OK, but after a power failure the table has %v; want %v.\n"+
+				"appendRecord only queues the record in memory. Call s.log.Sync before you reply.",
+				c.request, got, c.want)
 		}
 	}
 }
@@ -68,7 +69,7 @@ func TestStore_RefusesAWriteThatTheLogDoesNotTake(t *testing.T) {
 	s := open(t, vfs.NewMem())
 	s.log.Close() // A closed log rejects records, just as a full one does.
 	if reply := s.Do(put("sky", "red")); reply.Status != protocol.Refused || len(s.table.Copy()) > 0 {
-		t.Fatalf("appendRecord failed; the reply is: %v, and the table has %v.\n"+
+		t.Fatalf("appendRecord failed, but the reply is %v and the table has %v.\n"+
 			"Leave the table unchanged, and return Refused.", reply, s.table.Copy())
 	}
 }
@@ -85,11 +86,11 @@ func TestStore_ShowsNoWriteWhoseSyncHasFailed(t *testing.T) {
 	lastGood.Store(s.log.AppendedPos())
 	opened.Store(s)
 	if reply := s.Do(put("sky", "grey")); reply.Status != protocol.Unknown {
-		t.Fatalf("the fsync fails, and the reply is: %v.\n"+
-			"After an error of s.log.Sync, the record may be on the disk or not: that is Unknown.", reply)
+		t.Fatalf("the fsync failed, and Do returned: %v.\n"+
+			"If s.log.Sync fails, the record may or may not be on disk, so return Unknown.", reply)
 	}
 	if got := s.table.Copy(); len(got) > 0 {
-		t.Fatalf("readers see %v, which a restart may take back.\nChange the table only after the fsync.", got)
+		t.Fatalf("readers can see %v, which a restart may roll back.\nUpdate the table only after the fsync.", got)
 	}
 }
 
@@ -108,8 +109,8 @@ func TestStore_ShowsNoWriteWhileItsSyncIsRunning(t *testing.T) {
 	opened.Store(s)
 	mustWrite(t, s, put("sky", "grey"))
 	if visibleEarly.Load() {
-		t.Fatal("readers see the value before the fsync has ended.\n" +
-			"Undoing it after an error is too late. Change the table only after the fsync.")
+		t.Fatal("readers can see the value before the fsync has finished.\n" +
+			"Undoing it after an error is too late. Update the table only after the fsync.")
 	}
 }
 
@@ -124,16 +125,16 @@ func TestOpen_RefusesALogWhoseBeginningIsMissing(t *testing.T) {
 	disk := vfs.NewMem()
 	s := open(t, disk)
 	if _, err := Open(disk, "data", table.New(), 0); !errors.Is(err, vfs.ErrLocked) {
-		t.Fatalf("a second store in the same directory: %v", err)
+		t.Fatalf("opening a second store in the same directory returned %v; want vfs.ErrLocked", err)
 	}
 	for i := range 10 {
 		mustWrite(t, s, put(fmt.Sprint(i), strings.Repeat("x", 60_000)))
 	}
 	if removed, err := s.Truncate(s.Index()); removed == 0 || err != nil {
-		t.Fatalf("Truncate removed %d segments, %v", removed, err)
+		t.Fatalf("Truncate() = %d, %v; want at least one segment removed", removed, err)
 	}
 	_, err := Open(disk.CrashClone(nil), "data", table.New(), 0)
 	if err == nil || !strings.Contains(err.Error(), "are missing") {
-		t.Fatalf("Open without the first writes: %v", err)
+		t.Fatalf("Open of a truncated log returned %v; want an error about missing writes", err)
 	}
 }

@@ -37,7 +37,7 @@ func decode(content []byte, t *table.Table) (index uint64, err error) {
 	// A disk can return corrupt data without reporting an error. Only a checksum can detect this.
 	end := len(content) - checksumBytes
 	if end < indexBytes || crc32.ChecksumIEEE(content[:end]) != binary.BigEndian.Uint32(content[end:]) {
-		return 0, errors.New("the file is damaged: its checksum is wrong")
+		return 0, errors.New("the file is corrupt: checksum mismatch")
 	}
 	frames := bytes.NewReader(content[indexBytes:end])
 	for frames.Len() > 0 {

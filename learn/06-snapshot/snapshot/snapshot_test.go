@@ -52,7 +52,7 @@ func TestReplaceFile_LeavesTheOldOrTheNewFileInAPowerCut(t *testing.T) {
 		for seed := range int64(50) { // Each seed keeps a different subset of the unsynced changes.
 			got := contentOf(disk.CrashClone(rand.New(rand.NewSource(seed))))
 			if got != "old" && got != "new" && problem == "" {
-				problem = fmt.Sprintf("a power cut %s leaves %q", when, got)
+				problem = fmt.Sprintf("a power failure %s leaves %q", when, got)
 			}
 		}
 	}
@@ -62,7 +62,7 @@ func TestReplaceFile_LeavesTheOldOrTheNewFileInAPowerCut(t *testing.T) {
 	})
 	err := replaceFile(watched, "snapshot", []byte("new"))
 	if got := contentOf(disk); got != "new" || err != nil {
-		t.Fatalf("replaceFile returned %v, and the file has %q; want \"new\".\n"+
+		t.Fatalf("replaceFile returned %v, and the file contains %q; want \"new\".\n"+
 			"Write the content to a temporary file, and rename that file.", err, got)
 	}
 	cutPower("at the end")
@@ -70,7 +70,8 @@ func TestReplaceFile_LeavesTheOldOrTheNewFileInAPowerCut(t *testing.T) {
 		t.Fatalf("%s; want \"old\" or \"new\".\nWrite under another name, and sync that file before the rename.", problem)
 	}
 	if got := contentOf(disk.CrashClone(nil)); got != "new" {
-		t.Fatalf("replaceFile has returned, but a power cut brings back %q.\nSync the directory after the rename.", got)
+		t.Fatalf("replaceFile returned, but a power failure brings back %q.\n"+
+			"Sync the directory after the rename.", got)
 	}
 }
 
@@ -85,11 +86,12 @@ func TestReplaceFile_ReportsEachFailure(t *testing.T) {
 			return nil
 		})
 		if err := replaceFile(failing, "snapshot", []byte("new")); !errors.Is(err, broken) {
-			t.Fatalf("the %v fails, and replaceFile returns: %v.\n"+
-				"Make this call, and return its error: after nil, the caller truncates the log.", kind, err)
+			t.Fatalf("the %v failed, and replaceFile returned %v.\n"+
+				"Make this call and return its error, because the caller truncates the log if "+
+				"you return nil.", kind, err)
 		}
 		if got := contentOf(disk); got != "old" && kind != vfs.OpSyncDir {
-			t.Fatalf("the %v fails, and the file has %q.\nStop at the first error.", kind, got)
+			t.Fatalf("the %v failed, and the file contains %q; want \"old\".\nStop at the first error.", kind, got)
 		}
 	}
 }
@@ -101,7 +103,7 @@ func TestReplaceFile_SyncsTheDirectoryOfTheFile(t *testing.T) {
 	}
 	err := replaceFile(disk, "a/b/snapshot", []byte("new"))
 	if names, _ := disk.CrashClone(nil).List("a/b"); err != nil || !slices.Contains(names, "snapshot") {
-		t.Fatalf("replaceFile of a/b/snapshot returned %v, and after a power cut a/b contains %q.\n"+
+		t.Fatalf("replaceFile of a/b/snapshot returned %v, and after a power failure, a/b contains %q.\n"+
 			"Sync the directory that contains path.", err, names)
 	}
 }
@@ -145,7 +147,7 @@ func TestReplaceFile_AlwaysClosesItsFile(t *testing.T) {
 		})}
 		replaceFile(disk, "snapshot", []byte("new"))
 		if disk.open > 0 {
-			t.Fatalf("the %v fails, and the temporary file stays open.\nClose it before each return.", kind)
+			t.Fatalf("the %v failed, and the temporary file was left open.\nClose it before each return.", kind)
 		}
 	}
 }
@@ -175,7 +177,7 @@ func TestStore_TruncatesItsLogAndLosesNothingInAPowerCut(t *testing.T) {
 	value := strings.Repeat("x", 50_000) // Five of these fill a log segment.
 	for i := range 15 {
 		if reply := s.Do(protocol.Request{Op: protocol.Put, Key: fmt.Sprint(i), Value: value}); !reply.Executed() {
-			t.Fatal(reply)
+			t.Fatalf("write %d returned %v; want OK", i, reply)
 		}
 		mu.Lock()
 		acknowledged++
@@ -186,17 +188,18 @@ func TestStore_TruncatesItsLogAndLosesNothingInAPowerCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	if files, err := disk.List("data/log"); err != nil || strings.HasSuffix(files[0], "01.wal") {
-		t.Fatalf("the log has the files %v, %v; want the first one removed.\nMake replaceFile work first.", files, err)
+		t.Fatalf("the log files are %v (error: %v); want the first one removed.\n"+
+			"Get replaceFile working first.", files, err)
 	}
 
 	for _, c := range append(crashes, last) {
 		recovered, err := Open(c.disk, "data", 6)
 		if err != nil {
-			t.Fatalf("after %d writes and a power cut: %v", c.acknowledged, err)
+			t.Fatalf("after %d writes and a power failure, Open returned %v", c.acknowledged, err)
 		}
 		for i := range c.acknowledged {
 			if recovered.Do(protocol.Request{Op: protocol.Get, Key: fmt.Sprint(i)}).Value != value {
-				t.Fatalf("after %d writes and a power cut, key %d is lost", c.acknowledged, i)
+				t.Fatalf("after %d writes and a power failure, key %d is lost", c.acknowledged, i)
 			}
 		}
 		recovered.Close()
@@ -213,7 +216,7 @@ func TestOpen_RefusesADamagedSnapshot(t *testing.T) {
 		flipped[i] ^= 1
 		for _, damaged := range [][]byte{flipped, content[:i]} {
 			if _, err := Open(diskWith(t, string(damaged)), ".", 1); err == nil {
-				t.Fatalf("the snapshot %q is accepted", damaged)
+				t.Fatalf("Open accepted the corrupt snapshot %q; want an error", damaged)
 			}
 		}
 	}

@@ -31,7 +31,7 @@ type Store struct {
 // snapshots.
 func Open(fs vfs.FS, dir string, every uint64) (*Store, error) {
 	if every == 0 {
-		return nil, errors.New("there must be at least one write between two snapshots")
+		return nil, errors.New("the number of writes between snapshots must be at least 1")
 	}
 	s := &Store{fs: fs, path: filepath.Join(dir, "snapshot"), every: every, table: table.New()}
 

@@ -22,7 +22,7 @@ func mustPlace(t *testing.T, replicas int, nodes ...string) *Map {
 func nodesOf(t *testing.T, m *Map, partition int, advice string) []string {
 	defer func() {
 		if failure := recover(); failure != nil {
-			t.Fatalf("Nodes panics: %v.\n%s", failure, advice)
+			t.Fatalf("Nodes panicked: %v.\n%s", failure, advice)
 		}
 	}()
 	return m.Nodes(partition)
@@ -38,17 +38,17 @@ func TestNodes_WalksClockwiseFromThePartition(t *testing.T) {
 		{[]point{{at - 1, "A"}, {at + 1, "B"}, {at + 2, "C"}}, []string{"B"},
 			"Begin at the first point whose position is at least positionOf(partition)."},
 		{[]point{{at - 1, "A"}, {at, "B"}, {at + 1, "C"}}, []string{"B", "C"},
-			"A point at exactly that position counts. Go on until you have m.replicas nodes."},
+			"A point at exactly that position counts. Continue until you have m.replicas nodes."},
 		{[]point{{at + 1, "A"}, {at + 2, "A"}, {at + 3, "B"}}, []string{"A", "B"},
-			"Skip the points of a node that you have already."},
+			"Skip points that belong to a node that you have already chosen."},
 		{[]point{{at + 1, "A"}, {at + 2, "B"}, {at + 3, "A"}, {at + 4, "C"}}, []string{"A", "B", "C"},
-			"Two replicas on one node would fail together. Compare with every node that you have, not only one."},
+			"Two replicas on one node would fail together. Compare with every node chosen so far."},
 		{[]point{{at + 1, "A"}, {at + 2, "B"}, {at + 3, "B"}, {at + 4, "B"}, {at + 5, "C"}}, []string{"A", "B", "C"},
-			"Two replicas on one node would fail together. Compare with every node that you have, not only one."},
+			"Two replicas on one node would fail together. Compare with every node chosen so far."},
 		{[]point{{at - 3, "C"}, {at - 2, "B"}, {at - 1, "A"}, {at + 1, "C"}}, []string{"C", "B", "A"},
-			"Also skip the nodes that you have already after you pass the last point."},
+			"Keep skipping the nodes that you have already chosen after you wrap around."},
 		{[]point{{at - 2, "A"}, {at - 1, "B"}, {at + 1, "C"}}, []string{"C", "A"},
-			"After the last point comes the first: take the index modulo len(m.points)."},
+			"Wrap around after the last point, by taking the index modulo len(m.points)."},
 		{[]point{{at - 2, "A"}, {at - 1, "B"}}, []string{"A"},
 			"If no point follows the position, begin at the first point."},
 	} {
@@ -63,7 +63,7 @@ func TestNodes_WalksClockwiseFromThePartition(t *testing.T) {
 func TestNodes_MovesAboutAFifthToAFifthNode(t *testing.T) {
 	before := mustPlace(t, 1, "A", "B", "C", "D")
 	after := mustPlace(t, 1, "E", "D", "C", "B", "A")
-	const advice = "After the last point comes the first."
+	const advice = "Wrap around after the last point."
 	moved := 0
 	for partition := range before.Partitions() {
 		from := nodesOf(t, before, partition, advice)
@@ -73,16 +73,17 @@ func TestNodes_MovesAboutAFifthToAFifthNode(t *testing.T) {
 		}
 		moved++
 		if !slices.Equal(to, []string{"E"}) {
-			t.Fatalf("partition %d moves from %v to %v, but only the new node E may gain", partition, from, to)
+			t.Fatalf("partition %d moved from %v to %v; want partitions to move only to the new node E",
+				partition, from, to)
 		}
 	}
 	if moved < 150 || moved > 250 {
-		t.Fatalf("the new node gets %d of 1000 partitions; want about 200", moved)
+		t.Fatalf("the new node received %d of 1000 partitions; want about 200", moved)
 	}
 }
 
 func TestNew_RefusesMoreReplicasThanNodes(t *testing.T) {
 	if _, err := New([]string{"A", "B", "A"}, 8, 3); err == nil {
-		t.Fatal("three replicas were placed on two nodes")
+		t.Fatal("New placed three replicas on two nodes; want an error")
 	}
 }

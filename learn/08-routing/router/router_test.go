@@ -35,7 +35,7 @@ func newRouter(t *testing.T, replicas int, answer func(node string) protocol.Sta
 		return storeFunc(func(protocol.Request) protocol.Reply {
 			attempts++
 			if attempts > 1000 {
-				t.Fatal("the router makes more than 1000 attempts.\nSleep for retryPause, and stop after r.timeout.")
+				t.Fatal("the router made more than 1000 attempts.\nSleep for retryPause, and stop after r.timeout.")
 			}
 			return protocol.Reply{Status: answer(node), Value: node}
 		})
@@ -49,7 +49,7 @@ func TestRouter_SendsEachKeyToItsNode(t *testing.T) {
 		key := fmt.Sprint("key", i)
 		want := r.placement.Nodes(r.placement.Partition(key))[0]
 		if reply := r.Do(protocol.Request{Op: protocol.Get, Key: key}); reply.Value != want {
-			t.Fatalf("%s belongs to node %s, and the reply is: %v.\n"+
+			t.Fatalf("%s belongs to node %s, but Do returned: %v.\n"+
 				"Pass the request to a node of r.routes[r.placement.Partition(request.Key)].", key, want, reply)
 		}
 	}
@@ -65,16 +65,17 @@ func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
 		want    string // the nodes that two consecutive requests should try
 		advice  string
 	}{
-		{protocol.Get, [3]protocol.Status{notFound, ok, ok}, "0 | 0", "NotFound is an answer: use reply.Executed."},
+		{protocol.Get, [3]protocol.Status{notFound, ok, ok}, "0 | 0", "NotFound is a final result. Use " +
+			"reply.Executed."},
 		{protocol.Put, [3]protocol.Status{refused, refused, ok}, "0 1 2 | 2",
-			"After Refused, try the next node. Keep the one that works in route.preferred, and begin there."},
+			"After Refused, try the next node. Store the node that works in route.preferred, and start there."},
 		{
 			protocol.Delete, [3]protocol.Status{refused, notFound, ok}, "0 1 | 1",
-			"A node that answers NotFound works, too.",
+			"A node that returns NotFound is working, too.",
 		},
-		{protocol.Get, [3]protocol.Status{unknown, ok, ok}, "0 1 | 1", "A Get changes nothing: repeat it after Unknown."},
+		{protocol.Get, [3]protocol.Status{unknown, ok, ok}, "0 1 | 1", "It is safe to retry a Get after Unknown."},
 		{protocol.Put, [3]protocol.Status{unknown, ok, ok}, "0 | 1",
-			"Never repeat a write after Unknown. When you give up, make the next node the preferred one."},
+			"Never retry a write after Unknown. When you give up, make the next node the preferred one."},
 		{protocol.Delete, [3]protocol.Status{refused, unknown, ok}, "0 1 | 2", "A Delete is a write, too."},
 		{protocol.Get, [3]protocol.Status{protocol.Invalid, ok, ok}, "0 | 1", "Give up after Invalid."},
 	} {
@@ -91,13 +92,13 @@ func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
 			request := protocol.Request{Op: c.op, Key: "sky"}
 			reply := r.Do(request)
 			if reply.Status != last {
-				t.Fatalf("Do returned: %v.\nReturn the reply of the last node that you have tried.", reply)
+				t.Fatalf("Do returned: %v.\nReturn the reply from the last node that you tried.", reply)
 			}
 			reached = append(reached, "|")
 			r.Do(request)
 			if got := strings.Join(reached, " "); got != c.want {
-				t.Fatalf("node 0 answers %q, node 1 %q, and node 2 %q. Do is called twice with %v.\n"+
-					"It has tried these nodes (first call | second call): %.40s; want %s.\n%s",
+				t.Fatalf("node 0 returns %q, node 1 returns %q, and node 2 returns %q. Do was called twice "+
+					"with %v.\nIt tried these nodes (first call | second call): %.40s; want %s.\n%s",
 					name(c.answers[0]), name(c.answers[1]), name(c.answers[2]), request, got, c.want, c.advice)
 			}
 		})
@@ -117,14 +118,14 @@ func TestRouter_GoesOnFromTheLastNodeToTheFirst(t *testing.T) {
 		for _, i := range []int{2, 0, 2, 1} {
 			leader = nodes[i]
 			if reply := r.Do(protocol.Request{Op: protocol.Put, Key: "sky"}); reply.Status != protocol.OK {
-				t.Fatalf("now only node %d works, and the reply is: %v.\nAfter the last node comes the first.",
+				t.Fatalf("only node %d is working, and Do returned: %v.\nAfter the last node comes the first.",
 					i, reply)
 			}
 		}
 		start := time.Now()
 		r.Do(protocol.Request{Op: protocol.Put, Key: "sky"})
 		if took := time.Since(start); took > 0 {
-			t.Fatalf("the first attempt works, but Do takes %v.\nSleep only between two attempts.", took)
+			t.Fatalf("the first attempt succeeded, but Do took %v.\nSleep only between two attempts.", took)
 		}
 	})
 }
@@ -147,8 +148,9 @@ func TestRouter_KeepsTryingUntilItsTimeout(t *testing.T) {
 			start := time.Now()
 			reply := r.Do(protocol.Request{Op: c.op, Key: "sky"})
 			if took := time.Since(start); reply.Status != c.answer || (took-r.timeout).Abs() > c.delay+2*retryPause {
-				t.Fatalf("all nodes answer %q after %v, and Do returns after %v: %v.\n"+
-					"Go round the nodes until the clock shows that r.timeout is over: an election takes time.",
+				t.Fatalf("all nodes return %q after %v, and Do returned after %v: %v.\n"+
+					"Elections take time, so keep cycling through the nodes until the clock shows that "+
+					"r.timeout has elapsed.",
 					name(c.answer), c.delay, took, reply)
 			}
 		})

@@ -108,7 +108,10 @@ func (n *Node) addReplica(partition int, self, dir string, open OpenMember) erro
 			SegmentBytes: 1 << 20,
 			// Fatal is called if, for example, the disk fails. This replica then rejects all
 			// requests, and the other replicas continue without it.
-			Fatal: func(err error) { log.Printf("partition %d has stopped here: %v", partition, err) },
+			Fatal: func(err error) {
+				log.Printf("this node's replica of partition %d has stopped: %v",
+					partition, err)
+			},
 		},
 	}, open)
 	if err != nil {

@@ -27,23 +27,23 @@ func TestNode_HasOnlyItsOwnPartitionsAndItsOwnDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := n.Do(get); got.Status != protocol.Refused || !strings.Contains(got.Value, "on other nodes") {
-		t.Errorf("a Get at a node without the key returned: %v", got)
+		t.Errorf("a Get on a node that does not store the key returned: %v; want Refused", got)
 	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
 
 	if _, err := Open(layout, owners[0], dir); err == nil || !strings.Contains(err.Error(), "belongs to node") {
-		t.Errorf("a start with another node's directory: %v", err)
+		t.Errorf("Open with another node's directory returned %v; want an error that names the owner", err)
 	}
 	if _, err := Open(layout, "127.0.0.1:1", dir); err == nil || !strings.Contains(err.Error(), "not one of") {
-		t.Errorf("a start of a node that is not in the list: %v", err)
+		t.Errorf(`Open of a node that is not in the layout returned %v; want a "not one of" error`, err)
 	}
 }
 
 func TestNewLayout_RefusesNodesThatNeedTheSamePort(t *testing.T) {
 	_, err := NewLayout([]string{"127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7301"})
 	if err == nil || !strings.Contains(err.Error(), "next port") {
-		t.Errorf("two nodes with neighbouring ports: %v", err)
+		t.Errorf("NewLayout with two nodes on adjacent ports returned %v; want a port conflict error", err)
 	}
 }

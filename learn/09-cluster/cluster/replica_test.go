@@ -83,7 +83,8 @@ func TestReplica_WritesAtTheLeaderAndReadsAnywhere(t *testing.T) {
 		leader := leaderOf(all)
 		for _, r := range all {
 			if got := r.table.Do(get); got.Value != "blue" {
-				t.Fatalf("a replica's table has: %v.\nOnly r.apply may change the table: use r.member.Propose.", got)
+				t.Fatalf("reading a replica's table returned: %v.\n"+
+					"Only r.apply may modify the table, so use r.member.Propose.", got)
 			}
 			if got := r.Do(get); got.Value != "blue" {
 				t.Fatalf("a Get returned: %v.\nRead the table in the function that you pass to r.member.Read.", got)
@@ -92,7 +93,7 @@ func TestReplica_WritesAtTheLeaderAndReadsAnywhere(t *testing.T) {
 				continue
 			}
 			if got := r.Do(put("red")); got.Status != protocol.Refused {
-				t.Fatalf("a Put at a follower returned: %v.\nIt has had no effect, so that is Refused.", got)
+				t.Fatalf("a Put on a follower returned: %v.\nIt had no effect, so return Refused.", got)
 			}
 		}
 		if got := leader.Do(protocol.Request{Op: protocol.Delete, Key: "sea"}); got.Status != protocol.NotFound {
@@ -109,8 +110,8 @@ func TestReplica_DoesNotGuessTheOutcomeOfAWrite(t *testing.T) {
 		old := leaderOf(startGroup(t))
 		old.cutOff.Store(true)
 		if got := old.Do(put("red")); got.Status != protocol.Unknown {
-			t.Fatalf("a Put at a leader that is cut off returned: %v.\n"+
-				"After raftgroup.ErrUnknown, the entry may still be committed: that is Unknown.", got)
+			t.Fatalf("a Put on an isolated leader returned: %v.\n"+
+				"After raftgroup.ErrUnknown, the entry may still be committed, so return Unknown.", got)
 		}
 	})
 }
@@ -121,16 +122,16 @@ func TestReplica_NeverReturnsAnOldValue(t *testing.T) {
 		old := leaderOf(all)
 		old.cutOff.Store(true)
 		if got := leaderOf(all).Do(put("grey")); got.Status != protocol.OK {
-			t.Fatalf("a Put at the new leader returned: %v", got)
+			t.Fatalf("a Put on the new leader returned: %v; want OK", got)
 		}
 		if got := old.Do(get); got.Status != protocol.Refused {
-			t.Fatalf("the sky is grey now, and a replica that is cut off returned: %v.\n"+
+			t.Fatalf("the value is now \"grey\", but an isolated replica returned: %v.\n"+
 				"Read the table only through r.member.Read. If that fails, return Refused.", got)
 		}
 		old.cutOff.Store(false)
 		leaderOf(all)
 		if got := old.Do(get); got.Value != "grey" {
-			t.Fatalf("the replica is back, and a Get returned: %v", got)
+			t.Fatalf(`after the replica reconnected, a Get returned: %v; want "grey"`, got)
 		}
 	})
 }
@@ -140,8 +141,8 @@ func TestReplica_DoesNotTrustItsOwnLeadership(t *testing.T) {
 		old := leaderOf(startGroup(t))
 		old.cutOff.Store(true)
 		if got := old.Do(get); got.Status != protocol.Refused {
-			t.Fatalf("a leader that was just cut off returned: %v; want Refused.\n"+
-				"It cannot know whether it still leads, so it needs r.member.Read too.", got)
+			t.Fatalf("a leader that was just isolated returned: %v; want Refused.\n"+
+				"It cannot know whether it still leads the group, so it must use r.member.Read too.", got)
 		}
 	})
 }
@@ -153,12 +154,12 @@ func TestReplica_CatchesUpBeforeItReads(t *testing.T) {
 		follower := all[(slices.Index(all, leader)+1)%len(all)]
 		follower.cutOff.Store(true)
 		if got := leader.Do(put("grey")); got.Status != protocol.OK {
-			t.Fatalf("a Put at the leader returned: %v", got)
+			t.Fatalf("a Put on the leader returned: %v; want OK", got)
 		}
 		synctest.Wait()
 		follower.cutOff.Store(false)
 		if got := follower.Do(get); got.Value == "blue" {
-			t.Fatalf("the sky is grey now, and a follower that missed the write returned: %v.\n"+
+			t.Fatalf("the value is now \"grey\", but a follower that missed the write returned: %v.\n"+
 				"Read the table inside the function that you pass to r.member.Read, not before.", got)
 		}
 	})

@@ -40,7 +40,7 @@ func readWords(r *bufio.Reader) ([]string, error) {
 			return nil, err
 		}
 		if string(buffer[length:]) != "\r\n" {
-			return nil, fmt.Errorf("%w: a word is longer than its length", ErrProtocol)
+			return nil, fmt.Errorf("%w: a word is longer than its declared length", ErrProtocol)
 		}
 		words[i] = string(buffer[:length])
 	}

@@ -47,12 +47,13 @@ func TestReadCommand_FindsEachCommandHoweverTheBytesArrive(t *testing.T) {
 			"An array starts with * and the number of words. Each word starts with $ and its length.",
 		},
 		{[]string{"SET", "", " a b "}, "A word may be empty, and may contain spaces."},
-		{[]string{"SET", "k", "\r\none\r\n$3\r\n\x00\xff\r\n"}, "A word may contain any bytes. Read it by its length."},
-		{nil, "An empty array is a command without words."},
+		{[]string{"SET", "k", "\r\none\r\n$3\r\n\x00\xff\r\n"}, "A word may contain arbitrary bytes. Use " +
+			"its length to read it."},
+		{nil, "An empty array is a command with no words."},
 		{slices.Repeat([]string{"w"}, MaxWords), "A command of exactly MaxWords words is allowed."},
 		{
 			[]string{strings.Repeat("x", MaxWordBytes)},
-			"A word may have MaxWordBytes bytes, more than one Read returns.",
+			"A word may be MaxWordBytes long, which is more than a single Read returns.",
 		},
 	}
 	stream := ""
@@ -68,7 +69,7 @@ func TestReadCommand_FindsEachCommandHoweverTheBytesArrive(t *testing.T) {
 			}
 		}
 		if _, err := read(r); !errors.Is(err, io.EOF) {
-			t.Fatalf("after the last command, the error is: %v; want io.EOF", err)
+			t.Fatalf("after the last command, ReadCommand returned %v; want io.EOF", err)
 		}
 	}
 }
@@ -77,7 +78,8 @@ func TestReadCommand_ReportsACommandThatIsCutOff(t *testing.T) {
 	whole := command("GET", "sky")
 	for length := 1; length < len(whole); length++ {
 		if _, err := read(strings.NewReader(whole[:length])); !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Fatalf("the stream ends after %q, and the error is: %v; want io.ErrUnexpectedEOF", whole[:length], err)
+			t.Fatalf("the stream ended after %q, and ReadCommand returned %v; want io.ErrUnexpectedEOF",
+				whole[:length], err)
 		}
 	}
 }
@@ -90,7 +92,7 @@ func TestReadCommand_RefusesInvalidBytes(t *testing.T) {
 		{"*one\r\n", "A length is a decimal number."},
 		{"*1\r\n$\r\n\r\n", "A length is a decimal number."},
 		{"*1\n$1\na\r\n", `A line ends with \r\n.`},
-		{"*1\r\n$1\r\nabc\r\n", `After the bytes of a word comes \r\n.`},
+		{"*1\r\n$1\r\nabc\r\n", "A word's bytes must be followed by \\r\\n."},
 		{"*-1\r\n", "A length is not negative."},
 		{"*1\r\n$-1\r\n", "A length is not negative."},
 		{fmt.Sprintf("*%d\r\n", MaxWords+1), "Check MaxWords before you read the words."},
@@ -115,10 +117,10 @@ func TestEncode_WritesEachKindOfReply(t *testing.T) {
 		{Reply{Kind: Integer, Number: -12}, ":-12\r\n", "An integer starts with a colon."},
 		{
 			Reply{Kind: Bulk, Text: "é\r\n"}, "$4\r\né\r\n\r\n",
-			"A bulk string has its length in bytes, and is unchanged.",
+			"A bulk string starts with its length in bytes, and its contents are sent unchanged.",
 		},
-		{Reply{Kind: Bulk}, "$0\r\n\r\n", "An empty value is a value."},
-		{Reply{Kind: Null}, "$-1\r\n", "A missing value has the length -1, and no second line."},
+		{Reply{Kind: Bulk}, "$0\r\n\r\n", "An empty value is still a value."},
+		{Reply{Kind: Null}, "$-1\r\n", "A missing value is encoded as length -1, with no second line."},
 		{Reply{Kind: Error, Text: "a\r\n+OK"}, "-a  +OK\r\n", "A line break would end the error early: use spaces."},
 		{Reply{Kind: Simple, Text: "a\nb"}, "+a b\r\n", "A line break would end the string early: use a space."},
 	} {
@@ -148,7 +150,8 @@ func TestServeConn_AnswersAPipelineBeforeTheNextCommandIsComplete(t *testing.T) 
 		}
 		go client.Write([]byte("?\r\n"))
 		if rest, err := io.ReadAll(client); err != nil || !strings.HasPrefix(string(rest), "-ERR ") {
-			t.Fatalf("after invalid bytes, the client got %q, %v; want an error and the end of the stream", rest, err)
+			t.Fatalf("after invalid input, the client got %q, %v; want an error reply, followed by the "+
+				"end of the stream", rest, err)
 		}
 	})
 }

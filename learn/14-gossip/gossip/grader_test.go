@@ -16,18 +16,20 @@ import (
 func TestMain(m *testing.M) { hang.Main(m) }
 
 const (
-	ruleTick      = "On each tick, a node must send its state to exactly one other node, and not as a reply."
-	ruleReply     = "A node must answer gossip with exactly one reply to its sender."
-	ruleQuiet     = "A node must not answer a reply, and must send nothing for a client's request."
-	rulePeers     = "Over time, a node must gossip with every other node, so that news finds a way around any cut."
-	ruleLast      = "Of all the writes that a node has heard of, the one with the highest timestamp must win."
+	ruleTick  = "On each tick, a node must send its state to exactly one other node, and not as a reply."
+	ruleReply = "A node must respond to gossip with exactly one reply to its sender."
+	ruleQuiet = "A node must not respond to a reply, and must not send anything when it handles a " +
+		"client's request."
+	rulePeers = "Over time, a node must gossip with every other node, so that updates can get around " +
+		"any broken link."
+	ruleLast      = "Of all the writes that a node has received, the one with the highest timestamp must win."
 	ruleTie       = "Of two writes with the same timestamp, the one from the node with the higher ID must win."
-	ruleKeep      = "A version must stay until it is replaced by a client that knew of it."
-	ruleReplace   = "A version must go for good once the node hears of a write whose client knew of it."
-	ruleOnce      = "Get must return each version once, however often the node has received it."
-	ruleVector    = "The vector from Get must cover exactly the writes of the key that the node has heard of."
+	ruleKeep      = "A version must be kept until it is replaced by a client that had seen it."
+	ruleReplace   = "A version must be removed permanently once the node receives a write whose client had seen it."
+	ruleOnce      = "Get must return each version only once, no matter how often the node has received it."
+	ruleVector    = "The vector from Get must cover exactly those writes to the key that the node knows about."
 	ruleCount     = "A counter must include the node's own additions and subtractions immediately."
-	ruleMerge     = "A merge must count each change of a counter once, however late or often it arrives."
+	ruleMerge     = "A merge must count each counter update exactly once, no matter how late or how often it arrives."
 	ruleInvention = "A node must return only values that a client wrote to that key."
 )
 
@@ -206,9 +208,9 @@ func (g *grader) Receive(from, id int, message any) {
 	n.replica.Receive(e.Message)
 	replied := len(g.sent) == 1 && g.sent[0].To == from && g.sent[0].IsReply
 	if e.IsReply && len(g.sent) > 0 {
-		g.world.Fail(ruleQuiet, "Node %d got a reply, and sent %s.", id, g.describeSent())
+		g.world.Fail(ruleQuiet, "Node %d received a reply, and sent %s.", id, g.describeSent())
 	} else if !e.IsReply && !replied {
-		g.world.Fail(ruleReply, "Node %d got gossip from node %d, and sent %s.", id, from, g.describeSent())
+		g.world.Fail(ruleReply, "Node %d received gossip from node %d, and sent %s.", id, from, g.describeSent())
 	}
 	g.check(id)
 }
@@ -256,7 +258,7 @@ func (g *grader) State(id int) simulator.State {
 func (g *grader) Finish() {
 	for id := 1; g.part.request == nil && id <= g.world.Nodes(); id++ {
 		if peers := g.nodes[id].peers; len(peers) < g.world.Nodes()-1 {
-			g.world.Fail(rulePeers, "In %d ticks, node %d chose only the nodes %v.",
+			g.world.Fail(rulePeers, "In %d ticks, node %d gossiped only with nodes %v.",
 				g.world.Now(), id, slices.Sorted(maps.Keys(peers)))
 		}
 	}
@@ -310,7 +312,7 @@ func (g *grader) checkLast(id int, key string) string {
 	switch i := g.writeOf(key, got); {
 	case got == want.value:
 	case got == "":
-		g.world.Fail(ruleLast, "Node %d has no value for %s, but it has heard of %s.", id, key, describe(want))
+		g.world.Fail(ruleLast, "Node %d has no value for %s, but it has received %s.", id, key, describe(want))
 	case i < 0:
 		g.world.Fail(ruleInvention, "Node %d has %s = %q.", id, key, got)
 	default:
@@ -318,7 +320,7 @@ func (g *grader) checkLast(id int, key string) string {
 		if g.writes[i].amount == want.amount {
 			rule = ruleTie
 		}
-		g.world.Fail(rule, "Node %d has %s = %s, but it has heard of %s.",
+		g.world.Fail(rule, "Node %d has %s = %s, but it has received %s.",
 			id, key, describe(g.writes[i]), describe(want))
 	}
 	return got
@@ -335,7 +337,8 @@ func (g *grader) checkVersions(id int, key string) string {
 	for _, i := range heard {
 		if w := g.writes[i]; replacement(i) < 0 && !slices.Contains(got, w.value) {
 			g.world.Fail(ruleKeep,
-				"%s. It has heard of %s, which %s wrote at node %d, and of no write that replaces it.%s",
+				"%s. It has received %s, which %s wrote on node %d, and has not received any write "+
+					"that replaces it.%s",
 				has(), w.value, w.client, w.node, g.lossHint(id, key, w))
 		}
 	}
@@ -344,7 +347,8 @@ func (g *grader) checkVersions(id int, key string) string {
 			g.world.Fail(ruleInvention, "%s.", has())
 		} else if by := replacement(i); by >= 0 {
 			w := g.writes[heard[by]]
-			g.world.Fail(ruleReplace, "%s, but %s knew of %s when writing %s.", has(), w.client, value, w.value)
+			g.world.Fail(ruleReplace, "%s, but %s had already seen %s when writing %s.",
+				has(), w.client, value, w.value)
 		} else if at > 0 && got[at-1] == value {
 			g.world.Fail(ruleOnce, "%s.", has())
 		}
@@ -359,8 +363,9 @@ func (g *grader) checkVersions(id int, key string) string {
 	}
 	for node := 1; node <= g.world.Nodes(); node++ {
 		if seen[node] != want[node] {
-			g.world.Fail(ruleVector, "%s, and Get returns the vector %s; want %s. Replaced writes count too, and each "+
-				"node numbers its writes of a key 1, 2, 3.", has(), describeVector(seen), describeVector(want))
+			g.world.Fail(ruleVector, "%s, and Get returns the vector %s; want %s. Replaced writes count "+
+				"too, and each node numbers its writes to a key 1, 2, 3 and so on.",
+				has(), describeVector(seen), describeVector(want))
 		}
 	}
 	return strings.Join(got, " ")
@@ -370,9 +375,10 @@ func (g *grader) checkVersions(id int, key string) string {
 // suggestion.
 func (g *grader) lossHint(id int, key string, lost write) string {
 	if newest := g.writes[len(g.writes)-1]; newest == lost && lost.node == id && len(g.heard(id, key)) > 1 {
-		return " Did it get a number that this node had used before?"
+		return " Was it given a number that this node had already used?"
 	} else if g.requested && newest != lost {
-		return " A Put replaces only what the client's vector covers, even if the node has more, or accepted it itself."
+		return " A Put replaces only the writes that the client's vector covers, even if the node knows " +
+			"about others or accepted them itself."
 	}
 	return ""
 }
@@ -386,16 +392,16 @@ func (g *grader) checkCount(id int, key string) string {
 	if got != want {
 		var changes []string
 		for _, i := range heard {
-			changes = append(changes, fmt.Sprintf("%+d at node %d", g.writes[i].amount, g.writes[i].node))
+			changes = append(changes, fmt.Sprintf("%+d on node %d", g.writes[i].amount, g.writes[i].node))
 		}
 		rule := ruleMerge
-		hint := " A merge can recognize the newer copy of a number only if that number never decreases."
+		hint := " A merge can tell which copy of a number is newer only if that number never decreases."
 		if g.requested {
 			rule = ruleCount
 			hint = ""
 		}
-		g.world.Fail(rule, "Node %d has %s = %d; want %d. It has heard of: %s.%s", id, key, got, want,
-			cmp.Or(strings.Join(changes, ", "), "no change"), hint)
+		g.world.Fail(rule, "Node %d has %s = %d; want %d. Updates that it has received: %s.%s", id, key, got, want,
+			cmp.Or(strings.Join(changes, ", "), "none"), hint)
 	}
 	return fmt.Sprint(got)
 }

@@ -20,9 +20,9 @@ var mistakes = []struct {
 }{
 	{1, 1, "gossips with itself", ruleTick},
 	{1, 1, "broadcasts", ruleTick},
-	{1, 1, "always chooses its neighbour", rulePeers},
+	{1, 1, "always chooses its neighbor", rulePeers},
 	{1, 2, "never replies", ruleReply},
-	{1, 2, "answers replies", ruleQuiet},
+	{1, 2, "responds to replies", ruleQuiet},
 
 	{2, 2, "sends a write immediately", ruleQuiet},
 	{2, 3, "ignores the state in a reply", ruleLast},
@@ -52,12 +52,12 @@ func TestGrader_NamesTheRuleThatAMistakeBreaks(t *testing.T) {
 	for _, m := range mistakes {
 		result := parts[m.part-1].find(func(n *Node) replica { return &other{node: n, mistake: m.name} })
 		if result == nil {
-			t.Errorf("a solution that %s passes", m.name)
+			t.Errorf("the grader accepted a solution that %s", m.name)
 			continue
 		}
 		t.Logf("%s: %s (%d events)", m.name, result.Detail, len(result.Plan.Events))
 		if result.Rule != m.rule {
-			t.Errorf("a solution that %s breaks the rule %q; want %q", m.name, result.Rule, m.rule)
+			t.Errorf("for a solution that %s, the grader reported the rule %q; want %q", m.name, result.Rule, m.rule)
 		}
 	}
 }
@@ -70,11 +70,11 @@ func TestMistakes_CoverEveryRuleOfThePage(t *testing.T) {
 	page, err := os.ReadFile("../README.md")
 	rules := regexp.MustCompile(`(?m)^(\d+)\. .*`).FindAllStringSubmatch(string(page), -1)
 	if len(rules) == 0 {
-		t.Fatalf("found no rules on the page (%v)", err)
+		t.Fatalf("found no rules on the page (read error: %v)", err)
 	}
 	for _, rule := range rules {
 		if !covered[rule[1]] {
-			t.Errorf("there is no wrong solution for rule %s", rule[0])
+			t.Errorf("no mistake covers rule %s", rule[0])
 		}
 	}
 }
@@ -99,7 +99,7 @@ func (o *other) Tick() {
 	if o.peer == n.ID && o.mistake != "gossips with itself" {
 		o.peer = o.peer%n.Nodes + 1
 	}
-	if o.mistake == "always chooses its neighbour" {
+	if o.mistake == "always chooses its neighbor" {
 		o.peer = n.ID%n.Nodes + 1
 	}
 	for peer := 1; peer <= n.Nodes; peer++ {
@@ -110,7 +110,7 @@ func (o *other) Tick() {
 }
 
 func (o *other) Receive(m Message) {
-	if (!m.IsReply || o.mistake == "answers replies") && o.mistake != "never replies" {
+	if (!m.IsReply || o.mistake == "responds to replies") && o.mistake != "never replies" {
 		o.node.send(m.From, true)
 	}
 	if m.IsReply && o.mistake == "ignores the state in a reply" {

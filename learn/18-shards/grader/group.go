@@ -269,7 +269,8 @@ func (c *check) probeNotServed(shard int) {
 	} else if c.op.Kind >= shards.Freeze && c.op.Shard == shard {
 		for _, e := range c.executed {
 			if shards.ShardOf(e.op.Key) == shard && holds(c.replica, e.op.Value) {
-				c.fail(RuleDelete, shard, "has the text %s of key %s in its memory, although shard %d has left",
+				c.fail(RuleDelete, shard, "still has the text %s from key %s in its memory, although shard "+
+					"%d has moved away",
 					e.op.Value, e.op.Key, shard)
 			}
 		}

@@ -126,8 +126,8 @@ func (w *watchedMover) checkSend(group int, op shards.Op) {
 		j.world.Fail(RuleInstall, "The mover sent \"%v\" with %+v, but the frozen shard contains %+v.",
 			op, op.Data, m.data)
 	case op.Kind == shards.Drop && !w.installed[op.Move] && !published:
-		j.world.Fail(RuleDrop, "The mover sent \"%v\", but nothing since its start has told it that group %d has "+
-			"the shard. %s", op, m.To, hint)
+		j.world.Fail(RuleDrop, `The mover sent "%v", but has not received any confirmation since it `+
+			"started that group %d has the shard. %s", op, m.To, hint)
 	}
 }
 

@@ -5,11 +5,11 @@ const (
 	RuleServe    = "1. A group must execute Get and Append for the shards that it serves."
 	RuleOneOwner = "2. At most one group may serve a shard, and every other group must reply WrongGroup."
 	RuleOnce     = "3. An Append must take effect only once, and a retry must get the original reply."
-	RuleRejected = "4. An operation that gets WrongGroup must leave no trace."
+	RuleRejected = "4. An operation that is rejected with WrongGroup must leave no trace."
 	RuleFreeze   = "5. From Freeze until Drop, the source must not serve the shard, and must keep its data unchanged."
 	RuleTransfer = "6. After Install, the destination must serve the shard with all its values and sessions."
 	RuleDelete   = "7. Drop must delete the shard's data, and a later Freeze of that move must get Dropped."
-	RuleRepeat   = "8. A Freeze, Install or Drop that arrives again must change nothing, however late it is."
+	RuleRepeat   = "8. A duplicate Freeze, Install or Drop must change nothing, no matter how late it arrives."
 	RuleOthers   = "9. The shards that are not moving must stay available."
 )
 
@@ -26,6 +26,6 @@ const (
 // The rules for a client.
 const (
 	RuleRetry        = "16. Retries must be identical, and each new Append needs a higher sequence number."
-	RuleLinearizable = "17. The results of the clients must be linearizable."
+	RuleLinearizable = "17. The clients' results must be linearizable."
 	RuleProgress     = "18. A request must finish once the owner of its shard is reachable."
 )

@@ -72,7 +72,7 @@ func TestGrade_NamesTheRuleThatEachMistakeBreaks(t *testing.T) {
 		t.Run(string(mistake), func(t *testing.T) {
 			result := simulator.Find(plansFor(rule), mistake.solution().Build)
 			if result == nil {
-				t.Fatal("the grader accepts this solution")
+				t.Fatal("the grader accepted this buggy solution")
 			}
 			if result.Rule != rule {
 				t.Errorf("the verdict is %q (%s); want %q", result.Rule, result.Detail, rule)
@@ -101,7 +101,7 @@ func plansFor(rule string) []simulator.Plan {
 
 func TestGrade_AcceptsADifferentDesign(t *testing.T) {
 	if result := Grade(bug("").solution(), suite.Size(5, 300)); result != nil {
-		t.Errorf("%s\n%s\n%s", result.Rule, result.Detail, result.Story(40))
+		t.Errorf("the grader rejected a correct solution: %s\n%s\n%s", result.Rule, result.Detail, result.Story(40))
 	}
 }
 

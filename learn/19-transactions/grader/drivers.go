@@ -283,7 +283,7 @@ func (w *watchedCoordinator) checkPrepare(group int, op txn.Op) {
 	}
 	for _, key := range ownKeys {
 		if value, ok := w.replies[key][op.Versions[key]]; !ok || value != w.values[key] {
-			fail("no Read has returned version %d of %s together with [%s], the value that Compute was given",
+			fail("no Read has returned version %d of %s together with [%s], the value that was passed to Compute",
 				op.Versions[key], key, w.values[key])
 		}
 	}

@@ -159,7 +159,7 @@ func (c *check) prepare(reply txn.Reply) {
 	case c.isPrepared(c.group, op.Txn):
 		c.culprit = RuleVote
 		if reply.Status == txn.No && c.txn.decision == txn.Undecided {
-			c.wrong(RuleVote, op, reply, "it has voted Yes before, and must stand by that vote")
+			c.wrong(RuleVote, op, reply, "it voted Yes earlier, and must not change that vote")
 		}
 	case reply.Status == txn.Yes:
 		c.checkYes(op, reply)
@@ -266,8 +266,8 @@ func (c *check) probeLock(replica Group, key string, id int) {
 		reply := replica.Apply(probe.Clone())
 		if reply.Status == txn.Yes {
 			c.checkYes(probe, reply)
-			c.alsoLocked = fmt.Sprintf(". Either a lock was left behind, or the grader's previous question, \"%v\", "+
-				"has locked more than its own key", probe)
+			c.alsoLocked = fmt.Sprintf(". Either a lock was left behind, or the grader's previous probe, "+
+				`"%v", locked more than its own key`, probe)
 		} else if holder == 0 {
 			c.wrong(RuleVote, probe, reply, "that new transaction has the current version, and %s must not be locked%s",
 				key, c.alsoLocked)

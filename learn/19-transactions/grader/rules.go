@@ -16,11 +16,11 @@ const (
 
 // The rules for a coordinator and for recovery.
 const (
-	RulePrepare = "11. Each participant must get its own part of one consistent execution of the transaction."
+	RulePrepare = "11. Each participant must receive its own part of one consistent execution of the transaction."
 	RuleVotes   = "12. Decide must go to the first participant, and may propose Committed only after every Yes."
 	RuleObey    = "13. Finish must carry the stored decision, which may differ from the sender's proposal."
 	RuleReport  = "14. The client may be told an outcome only when that outcome can no longer change."
-	RuleCommit  = "15. A transaction that meets no conflict and no fault must commit."
+	RuleCommit  = "15. A transaction that encounters no conflict and no fault must commit."
 	RuleEnds    = "16. Once the faults end, a coordinator must report an outcome, release its locks, and stop sending."
 	RuleRecover = "17. Once the faults end, recovery must release the locks of a coordinator that has crashed."
 

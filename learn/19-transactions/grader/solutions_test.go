@@ -21,7 +21,7 @@ import (
 var mistakes = map[bug]string{
 	"keeps locks in a global variable":          groups.RuleReplay,
 	"takes versions from a clock":               RuleRead,
-	"empties the map of Prepare":                groups.RuleSharing,
+	"clears the Writes map of a Prepare":        groups.RuleSharing,
 	"never changes a version":                   RuleRead,
 	"derives the version from the value":        RuleRead,
 	"keeps the version of an unchanged value":   RuleRead,
@@ -42,7 +42,7 @@ var mistakes = map[bug]string{
 	"forgets the decision on Finish":            RuleDecision,
 	"applies the writes of an abort":            RuleFinish,
 	"keeps the locks after an abort":            RuleFinish,
-	"releases the locks of others":              RuleFinish,
+	"releases other transactions' locks":        RuleFinish,
 	"skips an empty write":                      RuleFinish,
 	"applies Finish twice":                      RuleFinishOnce,
 	"aborts on a timeout":                       RuleTimeout,
@@ -61,7 +61,7 @@ var mistakes = map[bug]string{
 	"reports an abort after proposing a commit": RuleReport,
 	"always aborts":                             RuleCommit,
 	"retries after a No":                        RuleEnds,
-	"takes nil writes for unfinished reads":     RuleEnds,
+	"mistakes nil writes for unfinished reads":  RuleEnds,
 	"sends Finish forever":                      RuleEnds,
 	"leaves Finish to recovery":                 RuleEnds,
 	"sends Finish only once":                    RuleEnds,
@@ -74,10 +74,10 @@ func TestGrade_NamesTheRuleThatEachMistakeBreaks(t *testing.T) {
 		t.Run(string(mistake), func(t *testing.T) {
 			result := simulator.Find(plansFor(mistake, rule), mistake.solution().Build)
 			if result == nil {
-				t.Fatal("the grader accepts this solution")
+				t.Fatal("the grader accepted this incorrect solution")
 			}
 			if result.Rule != rule {
-				t.Errorf("the verdict is %q (%s); want %q", result.Rule, result.Detail, rule)
+				t.Errorf("the grader reported %q (%s), want %q", result.Rule, result.Detail, rule)
 			}
 			if rows := strings.Count(result.Story(1000), "\n"); rows == 0 || rows > 45 {
 				t.Errorf("the diagram has %d rows; want 1 to 45. It ends with:\n%s", rows, result.Story(12))
@@ -103,7 +103,7 @@ func plansFor(mistake bug, rule string) []simulator.Plan {
 
 func TestGrade_AcceptsADifferentDesign(t *testing.T) {
 	if result := Grade(bug("").solution(), suite.Size(5, 300)); result != nil {
-		t.Errorf("%s\n%s\n%s", result.Rule, result.Detail, result.Story(40))
+		t.Errorf("the grader rejected a correct solution: %s\n%s\n%s", result.Rule, result.Detail, result.Story(40))
 	}
 }
 
@@ -119,11 +119,11 @@ func TestPage_HasAMistakeForEachRule(t *testing.T) {
 	}
 	rules := regexp.MustCompile(`(?m)^(\d+)\. \*\*`).FindAllStringSubmatch(string(page), -1)
 	if len(rules) == 0 {
-		t.Fatal("the page has no numbered rules")
+		t.Fatal("found no numbered rules in README.md")
 	}
 	for _, rule := range rules {
 		if !caught[rule[1]] {
-			t.Errorf("no mistake breaks rule %s", rule[1])
+			t.Errorf("no entry in mistakes breaks rule %s, want at least one", rule[1])
 		}
 	}
 }
@@ -151,7 +151,7 @@ func TestHistory_RevealsMistakesWithoutTheOtherRules(t *testing.T) {
 				return j.System()
 			})
 		if result == nil || result.Rule != RuleSerializable {
-			t.Errorf("a solution that %s has the result %+v; want %q", mistake, result, RuleSerializable)
+			t.Errorf("grading a solution that %s returned %+v, want the rule %q", mistake, result, RuleSerializable)
 		}
 	}
 }
@@ -320,11 +320,11 @@ func (g *sharingGroup) finish(op txn.Op) {
 		delete(g.closed, op.Txn)
 	case g.bug == "keeps the locks after an abort" && aborts:
 		return
-	case g.bug == "releases the locks of others" && ok:
+	case g.bug == "releases other transactions' locks" && ok:
 		clear(g.pending)
 	case g.bug == "forgets the decision on Finish":
 		delete(g.decisions, op.Txn)
-	case g.bug == "empties the map of Prepare":
+	case g.bug == "clears the Writes map of a Prepare":
 		clear(prepare.Writes)
 	}
 	delete(g.pending, op.Txn)
@@ -355,7 +355,7 @@ func (d *serialDriver) Outcome() txn.Outcome {
 
 func (d *serialDriver) Tick(send func(int, txn.Op)) {
 	d.ticks++
-	isPatient := d.bug == "retries after a No" || d.bug == "takes nil writes for unfinished reads"
+	isPatient := d.bug == "retries after a No" || d.bug == "mistakes nil writes for unfinished reads"
 	givesUp := (d.ticks > 20 && !isPatient) || d.bug == "always aborts"
 	if givesUp && d.proposal == txn.Undecided {
 		d.outcome = txn.Aborted
@@ -389,7 +389,7 @@ func (d *serialDriver) Tick(send func(int, txn.Op)) {
 		op.Kind = txn.Read
 		op.Key = d.txn.Keys[len(d.reads)]
 		send(txn.GroupOf(op.Key), op)
-	case d.bug == "takes nil writes for unfinished reads" && d.prepare(d.participants[0]).Writes == nil:
+	case d.bug == "mistakes nil writes for unfinished reads" && d.prepare(d.participants[0]).Writes == nil:
 	default:
 		send(d.participants[d.voted], d.prepare(d.participants[d.voted]))
 	}

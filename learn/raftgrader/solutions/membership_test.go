@@ -109,7 +109,7 @@ func (m *membership) Quorum(agrees func(id int) bool) bool {
 		return wins(p.Voters) && wins(p.Next)
 	case m.is == "counts itself after its removal" && m.Role == raft.Leader && p.Next == 0:
 		return 2*((p.Voters|raft.NewSet(m.ID))&yes).Len() > p.Voters.Len()
-	case m.is == "takes half of the voters for a majority" && !p.Joint:
+	case m.is == "treats half of the voters as a majority" && !p.Joint:
 		return 2*(p.Voters&yes).Len() >= p.Voters.Len()
 	}
 	return wins(p.Voters) && (!p.Joint || wins(p.Next))
@@ -129,7 +129,7 @@ func (m *membership) MayCampaign() bool {
 }
 
 func (m *membership) Lead() {
-	if m.reached == nil || m.is != "remembers the confirmations of its last term" {
+	if m.reached == nil || m.is != "keeps confirmations from its last term" {
 		m.reached = map[int]int{}
 	}
 	m.target = 0
@@ -140,11 +140,11 @@ func (m *membership) Lead() {
 }
 
 func (m *membership) Step(reply raft.Message) {
-	isCurrent := reply.Term == m.Term || m.is == "counts a learner's reply of an older term"
-	isOK := reply.OK || m.is == "takes a rejection for a confirmation"
+	isCurrent := reply.Term == m.Term || m.is == "counts a learner's reply from an older term"
+	isOK := reply.OK || m.is == "treats a rejection as a confirmation"
 	if m.Role == raft.Leader && reply.Kind == raft.AppendReply && isCurrent && isOK {
 		m.reached[reply.From] = max(m.reached[reply.From], reply.Index)
-		if m.is == "promotes a learner at its first confirmation" {
+		if m.is == "promotes a learner on its first confirmation" {
 			m.reached[reply.From] = 1 << 30
 		}
 		if m.is == "enters the next phase in Step" {

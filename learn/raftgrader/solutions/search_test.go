@@ -16,12 +16,14 @@ import (
 // accept each of those choices too.
 func TestGrade_AcceptsOtherChoicesOfEarlierStepsInLaterSteps(t *testing.T) {
 	for _, is := range []variant{
-		"asks for votes again", "has only three different timeouts", "restarts its timer at any message of its leader",
+		"asks for votes again", "has only three different timeouts", "resets its timer on any message " +
+			"from its leader",
 		"appends an empty entry when elected", "commits only on its timer", "compacts eagerly",
 	} {
 		for _, step := range []int{16, 17} {
 			if failure := grader.Grade(is.parts(step)); failure != nil {
-				t.Errorf("step %d, %s: %s\n%s\n%s", step, is, failure.Rule, failure.Detail, failure.Story(30))
+				t.Errorf("step %d: the grader rejected a correct solution that %s: %s\n%s\n%s",
+					step, is, failure.Rule, failure.Detail, failure.Story(30))
 			}
 		}
 	}
@@ -49,7 +51,8 @@ func TestSearch_AcceptsEveryMixtureOfCorrectSolutions(t *testing.T) {
 						failure = grader.Search(parts, 200)
 					}
 					if failure != nil {
-						t.Errorf("seed %d: %s\n%s\n%s", failure.Plan.Seed, failure.Rule, failure.Detail, failure.Story(30))
+						t.Errorf("seed %d: the grader rejected a correct solution: %s\n%s\n%s",
+							failure.Plan.Seed, failure.Rule, failure.Detail, failure.Story(30))
 					}
 				}
 			})

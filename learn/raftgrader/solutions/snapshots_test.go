@@ -106,9 +106,9 @@ func (s *snapshots) Compact(applied int, table func() string) (raft.Snapshot, bo
 		s.Log = s.Log[snapshot.Index:]
 	case "forgets the last included term":
 		snapshot.Term = 0
-	case "takes its current term for the last included term":
+	case "uses its current term as the snapshot's term":
 		snapshot.Term = s.Term
-	case "takes the term of its last entry for the last included term":
+	case "uses its last entry's term as the snapshot's term":
 		snapshot.Term = s.Log[s.LastIndex()].Term
 	case "pairs an old index with the current table":
 		snapshot.Table = table()
@@ -137,11 +137,11 @@ func (s *snapshots) Outgoing(m raft.Message) raft.Message {
 }
 
 func (s *snapshots) Incoming(m raft.Message) raft.Message {
-	isCurrent := m.Term == s.Term || s.is == "installs the snapshot of a deposed leader"
+	isCurrent := m.Term == s.Term || s.is == "installs a snapshot from a deposed leader"
 	switch {
 	case m.Kind == raft.InstallSnapshot && isCurrent:
 		return s.receive(m)
-	case m.Kind != raft.Append || m.PrevIndex >= s.Snapshot.Index || s.is == "passes on an Append below its snapshot":
+	case m.Kind != raft.Append || m.PrevIndex >= s.Snapshot.Index || s.is == "forwards an Append below its snapshot":
 		return m
 	case s.is == "drops an Append below its snapshot":
 		return raft.Message{}

@@ -23,77 +23,77 @@ var mistakes = []struct {
 	{11, 1, "ignores the term of a reply", grader.RuleNewerTerm},
 	{11, 1, "stays the leader in a newer term", grader.RuleNewerTerm},
 	{11, 1, "keeps the old leader", grader.RuleKnowLeader},
-	{11, 1, "ignores the messages of later steps", grader.RuleNewerTerm},
+	{11, 1, "ignores message kinds from later steps", grader.RuleNewerTerm},
 	{11, 1, "drops the message that brings a newer term", grader.RuleGrantVote},
-	{11, 2, "counts votes of an older term", grader.RuleOlderTerm},
+	{11, 2, "counts votes from an older term", grader.RuleOlderTerm},
 	{11, 2, "follows a stale leader", grader.RuleOlderTerm},
 	{11, 2, "adopts an older term", grader.RuleTermGrows},
-	{11, 2, "restarts its timer for a stale leader", grader.RuleKeepTimer},
+	{11, 2, "resets its timer for a stale leader", grader.RuleKeepTimer},
 	{11, 3, "campaigns only once", grader.RuleTimeout},
 	{11, 3, "does not vote for itself", grader.RuleRecordVote},
 	{11, 3, "skips a term", grader.RuleCampaign},
 	{11, 3, "asks only the first three nodes", grader.RuleCampaign},
 	{11, 3, "campaigns as a follower", grader.RuleDescribeLog},
 	{11, 3, "keeps its leader when it campaigns", grader.RuleKnowLeader},
-	{11, 3, "campaigns again at a refusal", grader.RuleWait},
+	{11, 3, "campaigns again after a rejection", grader.RuleWait},
 	{11, 4, "has a fixed timeout", grader.RuleNewTimeout},
 	{11, 4, "does not reset its timer", grader.RuleWait},
-	{11, 4, "keeps its timer when it votes", grader.RuleWait},
-	{11, 4, "keeps its timer when it steps down", grader.RuleWait},
+	{11, 4, "does not reset its timer when it votes", grader.RuleWait},
+	{11, 4, "does not reset its timer when it steps down", grader.RuleWait},
 	{11, 4, "starts without a timeout", grader.RuleWait},
-	{11, 4, "keeps its timer when it campaigns", grader.RuleWait},
+	{11, 4, "does not reset its timer when it campaigns", grader.RuleWait},
 	{11, 4, "has timeouts that are too short", grader.RuleWait},
 	{11, 4, "has timeouts that are too long", grader.RuleTimeout},
-	{11, 4, "draws its timeout only once", grader.RuleNewTimeout},
-	{11, 4, "restarts its timer when it refuses a vote", grader.RuleKeepTimer},
-	{11, 4, "restarts its timer at any newer term", grader.RuleKeepTimer},
-	{11, 4, "restarts its timer when it stops being a candidate", grader.RuleKeepTimer},
-	{11, 4, "restarts its timer at a reply", grader.RuleKeepTimer},
-	{11, 5, "clears its vote at a heartbeat", grader.RuleRecordVote},
+	{11, 4, "chooses its timeout only once", grader.RuleNewTimeout},
+	{11, 4, "resets its timer when it denies a vote", grader.RuleKeepTimer},
+	{11, 4, "resets its timer on any newer term", grader.RuleKeepTimer},
+	{11, 4, "resets its timer when it stops being a candidate", grader.RuleKeepTimer},
+	{11, 4, "resets its timer on a reply", grader.RuleKeepTimer},
+	{11, 5, "clears its vote on a heartbeat", grader.RuleRecordVote},
 	{11, 5, "votes twice", grader.RuleOneVote},
 	{11, 6, "compares only the length of logs", grader.RuleUpToDate},
 	{11, 6, "compares only the last terms", grader.RuleUpToDate},
 	{11, 6, "sends its term as the last term", grader.RuleDescribeLog},
-	{11, 7, "wants a later term and a longer log", grader.RuleGrantVote},
-	{11, 8, "counts refusals", grader.RuleMajority},
+	{11, 7, "requires both a later term and a longer log", grader.RuleGrantVote},
+	{11, 8, "counts rejections as votes", grader.RuleMajority},
 	{11, 8, "counts a vote twice", grader.RuleMajority},
-	{11, 8, "takes half for a majority", grader.RuleMajority},
-	{11, 8, "keeps the votes of its last election", grader.RuleMajority},
+	{11, 8, "treats half as a majority", grader.RuleMajority},
+	{11, 8, "keeps the votes from its last election", grader.RuleMajority},
 	{11, 8, "does not count its own vote", grader.RuleWin},
 	{11, 8, "does not name itself as the leader", grader.RuleKnowLeader},
 	{11, 9, "times out as a leader", grader.RuleKeepLeading},
 	{11, 9, "sends no heartbeats", grader.RuleHeartbeats},
-	{11, 9, "steps down at a late refusal", grader.RuleKeepLeading},
+	{11, 9, "steps down on a late rejection", grader.RuleKeepLeading},
 	{11, 10, "stays a candidate", grader.RuleFollow},
 	{11, 10, "does not record the leader", grader.RuleFollow},
 
-	{12, 1, "accepts entries of a stale leader", grader.RuleOlderTerm},
-	{12, 1, "counts a reply of an older term", grader.RuleCommitMajority},
+	{12, 1, "accepts entries from a stale leader", grader.RuleOlderTerm},
+	{12, 1, "counts a reply from an older term", grader.RuleCommitMajority},
 	{12, 2, "appends an entry without its term", grader.RulePropose},
 	{12, 2, "drops uncommitted entries when elected", grader.RuleAppendOnly},
-	{12, 3, "remembers what followers had in its last term", grader.RuleCommitMajority},
-	{12, 3, "never goes back", grader.RuleReplicate},
+	{12, 3, "keeps match indexes from its last term", grader.RuleCommitMajority},
+	{12, 3, "never decrements the next index", grader.RuleReplicate},
 	{12, 3, "sends any number of entries", grader.RuleSendOwnLog},
-	{12, 3, "guesses that the followers have nothing", grader.RuleFirstGuess},
-	{12, 3, "goes back past the placeholder", simulator.RuleNoPanic},
+	{12, 3, "assumes that followers have empty logs", grader.RuleFirstGuess},
+	{12, 3, "moves back past the placeholder", simulator.RuleNoPanic},
 	{12, 4, "sends only when it has entries", grader.RuleAppends},
-	{12, 4, "answers every confirmation", simulator.RuleNoFlood},
+	{12, 4, "responds to every confirmation", simulator.RuleNoFlood},
 	{12, 4, "sends too rarely", grader.RuleAppends},
 	{12, 5, "does not check the previous term", grader.RuleMatching},
 	{12, 5, "looks past the end of its log", simulator.RuleNoPanic},
-	{12, 6, "truncates at every message", grader.RuleTruncate},
+	{12, 6, "truncates on every message", grader.RuleTruncate},
 	{12, 6, "appends a duplicate again", grader.RuleMatching},
 	{12, 6, "keeps conflicting entries", grader.RuleHonestAck},
 	{12, 6, "confirms its whole log", grader.RuleHonestAck},
-	{12, 6, "takes only the first entry", grader.RuleAccept},
+	{12, 6, "stores only the first entry", grader.RuleAccept},
 	{12, 6, "keeps the entries after a conflict", grader.RuleMatching},
 	{12, 7, "commits its whole log", grader.RuleFollowerCommit},
-	{12, 7, "lets its commit index go back", grader.RuleCommitGrows},
-	{12, 7, "commits only at a message without entries", grader.RuleAdoptCommit},
+	{12, 7, "lets its commit index decrease", grader.RuleCommitGrows},
+	{12, 7, "commits only on an empty Append", grader.RuleAdoptCommit},
 	{12, 8, "counts copies of an old entry", grader.RuleCommitOwnTerm},
 	{12, 8, "commits without waiting", grader.RuleCommitMajority},
 	{12, 8, "commits with half of the nodes", grader.RuleCommitMajority},
-	{12, 8, "takes a reply for its whole log", grader.RuleCommitMajority},
+	{12, 8, "assumes that a reply covers its whole log", grader.RuleCommitMajority},
 	{12, 8, "waits for all copies", grader.RuleCommit},
 	{12, 8, "does not count its own copy", grader.RuleCommit},
 
@@ -107,26 +107,26 @@ var mistakes = []struct {
 	{13, 3, "reads without a quorum", grader.RuleReadQuorum},
 	{13, 3, "accepts an earlier round", grader.RuleReadQuorum},
 	{13, 3, "counts a confirmation twice", grader.RuleReadQuorum},
-	{13, 3, "counts a confirmation of an older term", grader.RuleReadQuorum},
-	{13, 3, "answers an old Confirm", grader.RuleOlderTerm},
+	{13, 3, "counts a confirmation from an older term", grader.RuleReadQuorum},
+	{13, 3, "replies to an old Confirm", grader.RuleOlderTerm},
 	{13, 3, "waits for all confirmations", grader.RuleReadAnswer},
 	{13, 4, "reads before its first commit", grader.RuleReadOwnTerm},
 	{13, 5, "waits for a client's write", grader.RuleReadAnswer},
-	{13, 6, "asks only once", grader.RuleReadAnswer},
+	{13, 6, "sends Confirm only once", grader.RuleReadAnswer},
 	{13, 7, "executes every attempt", grader.RuleOnce},
 	{13, 7, "recognizes only the last write", grader.RuleOnce},
 	{13, 8, "has one session for all clients", grader.RuleSameReply},
 	{13, 8, "forgets the reply", grader.RuleSameReply},
-	{13, 9, "waits for a write that its session gave up", grader.RuleSameReply},
+	{13, 9, "waits for an abandoned write", grader.RuleSameReply},
 
 	{16, 1, "never compacts", grader.RuleBounded},
 	{16, 1, "compacts only as the leader", grader.RuleBounded},
 	{16, 2, "compacts its whole log", grader.RuleOnlyApplied},
 	{16, 2, "shifts its log", grader.RuleOnlyApplied},
 	{16, 3, "forgets the last included term", grader.RuleExact},
-	{16, 3, "takes its current term for the last included term", grader.RuleExact},
+	{16, 3, "uses its current term as the snapshot's term", grader.RuleExact},
 	{16, 3, "pairs an old index with the current table", grader.RuleExact},
-	{16, 3, "takes the term of its last entry for the last included term", grader.RuleExact},
+	{16, 3, "uses its last entry's term as the snapshot's term", grader.RuleExact},
 	{16, 4, "forgets the sessions", grader.RuleKeepSessions},
 	{16, 4, "has no sessions", grader.RuleKeepSessions},
 	{16, 4, "leaves the replies out of its snapshot", grader.RuleKeepSessions},
@@ -139,7 +139,7 @@ var mistakes = []struct {
 	{16, 5, "replaces only an Append with entries", grader.RuleSendSnapshot},
 	{16, 6, "sends a snapshot to a follower that is just past it", grader.RulePassOn},
 	{16, 6, "replaces messages of any kind", grader.RulePassOn},
-	{16, 7, "installs the snapshot of a deposed leader", grader.RuleOlderTerm},
+	{16, 7, "installs a snapshot from a deposed leader", grader.RuleOlderTerm},
 	{16, 7, "confirms an old Append without reading its term", grader.RuleOlderTerm},
 	{16, 8, "installs a stale snapshot", grader.RuleForward},
 	{16, 9, "never installs a snapshot", grader.RuleInstall},
@@ -150,7 +150,7 @@ var mistakes = []struct {
 	{16, 11, "keeps a conflicting suffix of a later term", grader.RuleDropSuffix},
 	{16, 12, "does not confirm a stale snapshot", grader.RuleConfirm},
 	{16, 12, "confirms its whole log after a snapshot", grader.RuleConfirm},
-	{16, 13, "passes on an Append below its snapshot", grader.RuleBelow},
+	{16, 13, "forwards an Append below its snapshot", grader.RuleBelow},
 	{16, 13, "drops an Append below its snapshot", grader.RuleBelow},
 	{16, 13, "confirms entries that it has skipped", grader.RuleBelow},
 	{16, 13, "adopts the commit index of an old Append", grader.RuleFollowerCommit},
@@ -163,7 +163,7 @@ var mistakes = []struct {
 	{17, 5, "counts learners", grader.RuleVoters},
 	{17, 5, "waits for learners", grader.RuleVoters},
 	{17, 5, "counts itself after its removal", grader.RuleVoters},
-	{17, 5, "takes half of the voters for a majority", grader.RuleVoters},
+	{17, 5, "treats half of the voters as a majority", grader.RuleVoters},
 	{17, 6, "counts a majority of the union", grader.RuleJoint},
 	{17, 6, "accepts either majority", grader.RuleJoint},
 	{17, 6, "counts only the new voters", grader.RuleJoint},
@@ -185,10 +185,10 @@ var mistakes = []struct {
 	{17, 11, "enters the next phase in Step", grader.RulePhases},
 	{17, 12, "has no learners", grader.RuleCatchUp},
 	{17, 12, "waits for only one learner", grader.RuleCatchUp},
-	{17, 12, "promotes a learner at its first confirmation", grader.RuleCatchUp},
-	{17, 12, "takes a rejection for a confirmation", grader.RuleCatchUp},
-	{17, 12, "counts a learner's reply of an older term", grader.RuleCatchUp},
-	{17, 12, "remembers the confirmations of its last term", grader.RuleCatchUp},
+	{17, 12, "promotes a learner on its first confirmation", grader.RuleCatchUp},
+	{17, 12, "treats a rejection as a confirmation", grader.RuleCatchUp},
+	{17, 12, "counts a learner's reply from an older term", grader.RuleCatchUp},
+	{17, 12, "keeps confirmations from its last term", grader.RuleCatchUp},
 	{17, 13, "never promotes a learner", grader.RulePromote},
 	{17, 13, "promotes learners only in its own change", grader.RulePromote},
 	{17, 13, "waits for voters to catch up", grader.RulePromote},
@@ -207,10 +207,10 @@ func TestGrade_NamesTheRuleThatAWrongSolutionBreaks(t *testing.T) {
 			t.Parallel()
 			failure := grader.Grade(mistake.is.parts(mistake.step))
 			if failure == nil {
-				t.Fatalf("the solution passed, want: %s", mistake.rule)
+				t.Fatalf("the grader accepted this incorrect solution, want the rule: %s", mistake.rule)
 			}
 			if failure.Rule != mistake.rule || failure.Story(1) == "" {
-				t.Fatalf("got: %s\n%s\n%swant, with a story: %s",
+				t.Fatalf("the grader reported: %s\n%s\n%swant a nonempty trace and the rule: %s",
 					failure.Rule, failure.Detail, failure.Story(15), mistake.rule)
 			}
 			t.Logf("seed %d, %d events: %s", failure.Plan.Seed, len(failure.Plan.Events), failure.Detail)
@@ -220,12 +220,12 @@ func TestGrade_NamesTheRuleThatAWrongSolutionBreaks(t *testing.T) {
 
 func TestGrade_NamesTheEventThatRestartedATimer(t *testing.T) {
 	for is, want := range map[variant]string{
-		"restarts its timer when it refuses a vote": "when it refused a vote",
-		"restarts its timer at any newer term":      "when it adopted a newer term",
-		"restarts its timer for a stale leader":     "when it got a message of an older term",
+		"resets its timer when it denies a vote": "when it refused a vote",
+		"resets its timer on any newer term":     "when it adopted a newer term",
+		"resets its timer for a stale leader":    "when it received a message from an older term",
 	} {
 		if failure := grader.Grade(is.parts(11)); failure == nil || !strings.Contains(failure.Detail, want) {
-			t.Errorf("a solution that %s: got %+v, want a failure with %q", is, failure, want)
+			t.Errorf("grading a solution that %s returned %+v, want a failure containing %q", is, failure, want)
 		}
 	}
 }
@@ -240,11 +240,11 @@ func TestMistakes_CoverEveryRuleOfThePages(t *testing.T) {
 		page, err := os.ReadFile("../../" + folder + "/README.md")
 		rules := regexp.MustCompile(`(?m)^(\d+)\. .*`).FindAllStringSubmatch(string(page), -1)
 		if len(rules) == 0 {
-			t.Fatalf("found no rules in %s (%v)", folder, err)
+			t.Fatalf("found no numbered rules in %s/README.md (error: %v)", folder, err)
 		}
 		for _, rule := range rules {
 			if !covered[folder[:2]+"/"+rule[1]] {
-				t.Errorf("%s has no wrong solution for rule %s", folder, rule[0])
+				t.Errorf("%s: no entry in mistakes breaks rule %s", folder, rule[0])
 			}
 		}
 	}
@@ -253,7 +253,8 @@ func TestMistakes_CoverEveryRuleOfThePages(t *testing.T) {
 func TestGrade_ShowsTheLostEntryOfFigure8(t *testing.T) {
 	failure := grader.Grade(variant("counts copies of an old entry").parts(12))
 	if failure == nil || !strings.Contains(failure.Detail, "will overwrite that entry") {
-		t.Errorf("got %+v, want a run that continues until a leader lacks the entry", failure)
+		t.Errorf("Grade() = %+v, want a run that continues until a new leader is missing the "+
+			"committed entry", failure)
 	}
 }
 
@@ -261,7 +262,7 @@ func TestGrade_NamesTheStepThatDoesNotUseQuorum(t *testing.T) {
 	for _, step := range []string{"step 11", "step 12", "step 13"} {
 		failure := grader.Grade(variant("counts all nodes in " + step).parts(17))
 		if failure == nil || !strings.Contains(failure.Detail, "look at your "+step) {
-			t.Errorf("got %+v, want a failure that points to %s", failure, step)
+			t.Errorf("Grade() = %+v, want a failure that points to %s", failure, step)
 		}
 	}
 }
@@ -274,7 +275,7 @@ func TestGrade_AcceptsSolutionsThatAreWrittenDifferently(t *testing.T) {
 		{11, "correct"},
 		{11, "asks for votes again"},
 		{11, "has only three different timeouts"},
-		{11, "restarts its timer at any message of its leader"},
+		{11, "resets its timer on any message from its leader"},
 		{12, "correct"},
 		{12, "appends an empty entry when elected"},
 		{12, "commits only on its timer"},
@@ -285,7 +286,8 @@ func TestGrade_AcceptsSolutionsThatAreWrittenDifferently(t *testing.T) {
 		t.Run(string(correct.is), func(t *testing.T) {
 			t.Parallel()
 			if failure := grader.Grade(correct.is.parts(correct.step)); failure != nil {
-				t.Errorf("step %d: %s\n%s\n%s", correct.step, failure.Rule, failure.Detail, failure.Story(30))
+				t.Errorf("step %d: the grader rejected a correct solution: %s\n%s\n%s",
+					correct.step, failure.Rule, failure.Detail, failure.Story(30))
 			}
 		})
 	}

@@ -75,7 +75,7 @@ func (e *election) reset() {
 	switch e.is {
 	case "has a fixed timeout":
 		e.timeout = raft.ElectionTicks
-	case "draws its timeout only once":
+	case "chooses its timeout only once":
 		e.timeout = cmp.Or(e.timeout, raft.ElectionTicks+random)
 	case "has timeouts that are too short":
 		e.timeout = raft.ElectionTicks/2 + random
@@ -92,17 +92,17 @@ func (e *election) reset() {
 // the usual cases.
 func (e *election) restartsAt(m raft.Message) bool {
 	switch e.is {
-	case "restarts its timer when it refuses a vote":
+	case "resets its timer when it denies a vote":
 		return m.Kind == raft.VoteRequest && m.Term >= e.Term
-	case "restarts its timer at any newer term":
+	case "resets its timer on any newer term":
 		return m.Term > e.Term
-	case "restarts its timer when it stops being a candidate":
+	case "resets its timer when it stops being a candidate":
 		return m.Term > e.Term && e.Role == raft.Candidate
-	case "restarts its timer at a reply":
+	case "resets its timer on a reply":
 		return m.Kind == raft.VoteReply && m.Term == e.Term
-	case "restarts its timer for a stale leader":
+	case "resets its timer for a stale leader":
 		return m.Kind == raft.Heartbeat
-	case "restarts its timer at any message of its leader":
+	case "resets its timer on any message from its leader":
 		return m.From == e.Leader && m.Term == e.Term
 	}
 	return false
@@ -130,7 +130,7 @@ func (e *election) Tick() {
 }
 
 func (e *election) campaign() {
-	if e.is != "keeps its timer when it campaigns" {
+	if e.is != "does not reset its timer when it campaigns" {
 		e.reset()
 	}
 	e.Term++
@@ -146,7 +146,7 @@ func (e *election) campaign() {
 	if e.is != "does not vote for itself" {
 		e.Vote = e.ID
 	}
-	if e.is != "keeps the votes of its last election" {
+	if e.is != "keeps the votes from its last election" {
 		e.voters = nil
 	}
 	e.askForVotes()
@@ -168,7 +168,7 @@ func (e *election) Step(m raft.Message) {
 	if e.Role != raft.Leader && e.restartsAt(m) {
 		e.reset()
 	}
-	if e.is == "ignores the messages of later steps" && m.Kind > raft.Heartbeat {
+	if e.is == "ignores message kinds from later steps" && m.Kind > raft.Heartbeat {
 		return
 	}
 	if e.is == "adopts an older term" {
@@ -187,7 +187,7 @@ func (e *election) Step(m raft.Message) {
 		if e.is != "keeps its vote in a new term" {
 			e.Vote = 0
 		}
-		if led && e.is == "keeps its timer when it steps down" {
+		if led && e.is == "does not reset its timer when it steps down" {
 			e.timeout = raft.HeartbeatTicks // as if heartbeats and elections shared one timer
 		} else if led {
 			e.reset()
@@ -199,11 +199,11 @@ func (e *election) Step(m raft.Message) {
 	current := m.Term == e.Term
 	refused := current && m.Kind == raft.VoteReply && !m.OK
 	switch {
-	case refused && e.Role == raft.Leader && e.is == "steps down at a late refusal":
+	case refused && e.Role == raft.Leader && e.is == "steps down on a late rejection":
 		e.Role = raft.Follower
 		e.Leader = 0
 		e.reset()
-	case refused && e.Role == raft.Candidate && e.is == "campaigns again at a refusal":
+	case refused && e.Role == raft.Candidate && e.is == "campaigns again after a rejection":
 		e.campaign()
 	case m.Kind == raft.VoteRequest:
 		free := e.Vote == 0 || e.is == "votes twice"
@@ -211,20 +211,21 @@ func (e *election) Step(m raft.Message) {
 		if granted {
 			e.Vote = m.From
 		}
-		if granted && e.is != "keeps its timer when it votes" {
+		if granted && e.is != "does not reset its timer when it votes" {
 			e.reset()
 		}
 		e.Send(raft.Message{Kind: raft.VoteReply, To: m.From, OK: granted})
-	case m.Kind == raft.VoteReply && e.Role == raft.Candidate && (current || e.is == "counts votes of an older term"):
+	case m.Kind == raft.VoteReply && e.Role == raft.Candidate && (current || e.is == "counts votes "+
+		"from an older term"):
 		isNew := !slices.Contains(e.voters, m.From) || e.is == "counts a vote twice"
-		if isNew && (m.OK || e.is == "counts refusals") {
+		if isNew && (m.OK || e.is == "counts rejections as votes") {
 			e.voters = append(e.voters, m.From)
 		}
 		votes := len(e.voters) + 1
 		if e.is == "does not count its own vote" {
 			votes--
 		}
-		hasWon := 2*votes > e.Nodes || (e.is == "takes half for a majority" && 2*votes == e.Nodes)
+		hasWon := 2*votes > e.Nodes || (e.is == "treats half as a majority" && 2*votes == e.Nodes)
 		if e.usesQuorum {
 			hasWon = e.Quorum(raft.NewSet(append(e.voters, e.ID)...).Has)
 		}
@@ -241,7 +242,7 @@ func (e *election) Step(m raft.Message) {
 		if e.is != "does not record the leader" {
 			e.Leader = m.From
 		}
-		if e.is == "clears its vote at a heartbeat" {
+		if e.is == "clears its vote on a heartbeat" {
 			e.Vote = 0
 		}
 		if e.is != "does not reset its timer" {
@@ -256,7 +257,7 @@ func (e *election) upToDate(m raft.Message) bool {
 	switch e.is {
 	case "compares only the length of logs":
 		return (m.LastIndex >= index && (m.LastTerm >= term || m.LastIndex > index)) || m.LastTerm > term
-	case "wants a later term and a longer log":
+	case "requires both a later term and a longer log":
 		return m.LastTerm >= term && m.LastIndex >= index
 	case "compares only the last terms":
 		return m.LastTerm >= term
@@ -278,10 +279,10 @@ func (r *replication) Lead() {
 	}
 	for id := range r.next {
 		r.next[id] = len(r.Log)
-		if r.is == "guesses that the followers have nothing" {
+		if r.is == "assumes that followers have empty logs" {
 			r.next[id] = 1
 		}
-		if r.is != "remembers what followers had in its last term" {
+		if r.is != "keeps match indexes from its last term" {
 			r.match[id] = 0
 		}
 	}
@@ -330,11 +331,11 @@ func (r *replication) Tick() {
 func (r *replication) Step(m raft.Message) {
 	current := m.Term == r.Term
 	if m.Kind == raft.Append {
-		if r.is == "takes only the first entry" {
+		if r.is == "stores only the first entry" {
 			m.Entries = m.Entries[:min(1, len(m.Entries))]
 		}
 		reply := raft.Message{Kind: raft.AppendReply, To: m.From, Index: m.PrevIndex}
-		if (current || r.is == "accepts entries of a stale leader") && r.accept(m) {
+		if (current || r.is == "accepts entries from a stale leader") && r.accept(m) {
 			reply.OK = true
 			reply.Index = m.PrevIndex + len(m.Entries)
 			if r.is == "confirms its whole log" {
@@ -343,24 +344,24 @@ func (r *replication) Step(m raft.Message) {
 		}
 		r.Send(reply)
 	}
-	current = current || r.is == "counts a reply of an older term"
+	current = current || r.is == "counts a reply from an older term"
 	if m.Kind != raft.AppendReply || !current || r.Role != raft.Leader {
 		return
 	}
 	if !m.OK {
-		if r.is == "goes back past the placeholder" {
+		if r.is == "moves back past the placeholder" {
 			r.next[m.From]--
-		} else if m.Index == r.next[m.From]-1 && r.is != "never goes back" {
+		} else if m.Index == r.next[m.From]-1 && r.is != "never decrements the next index" {
 			r.next[m.From] = max(1, m.Index)
 		}
 		return
 	}
 	r.match[m.From] = max(r.match[m.From], m.Index)
-	if r.is == "takes a reply for its whole log" {
+	if r.is == "assumes that a reply covers its whole log" {
 		r.match[m.From] = r.LastIndex()
 	}
 	r.next[m.From] = min(r.match[m.From]+1, len(r.Log))
-	if last := r.LastIndex(); r.is == "answers every confirmation" {
+	if last := r.LastIndex(); r.is == "responds to every confirmation" {
 		r.Send(raft.Message{Kind: raft.Append, To: m.From, PrevIndex: last, PrevTerm: r.Log[last].Term})
 	}
 	if r.is != "commits only on its timer" {
@@ -410,17 +411,17 @@ func (r *replication) accept(m raft.Message) bool {
 	} else if r.is == "keeps the entries after a conflict" {
 		overwritten := copy(r.Log[index:], entries)
 		r.Log = append(r.Log, entries[overwritten:]...)
-	} else if len(entries) > 0 || r.is == "truncates at every message" {
+	} else if len(entries) > 0 || r.is == "truncates on every message" {
 		r.Log = append(r.Log[:index], entries...)
 	}
 	switch r.is {
 	case "commits its whole log":
 		r.Commit = max(r.Commit, min(m.Commit, r.LastIndex()))
-	case "commits only at a message without entries":
+	case "commits only on an empty Append":
 		if len(m.Entries) == 0 {
 			r.Commit = max(r.Commit, min(m.Commit, m.PrevIndex))
 		}
-	case "lets its commit index go back":
+	case "lets its commit index decrease":
 		r.Commit = min(m.Commit, m.PrevIndex+len(m.Entries))
 	default:
 		r.Commit = max(r.Commit, min(m.Commit, m.PrevIndex+len(m.Entries)))
@@ -490,7 +491,7 @@ func (r *reads) Start(id int) {
 
 func (r *reads) Tick() {
 	r.ticks++
-	if r.Role != raft.Leader || r.ticks%raft.HeartbeatTicks != 0 || r.is == "asks only once" {
+	if r.Role != raft.Leader || r.ticks%raft.HeartbeatTicks != 0 || r.is == "sends Confirm only once" {
 		return
 	}
 	var ids []int
@@ -504,10 +505,10 @@ func (r *reads) Tick() {
 }
 
 func (r *reads) Step(m raft.Message) {
-	if m.Kind == raft.Confirm && (m.Term == r.Term || r.is == "answers an old Confirm") {
+	if m.Kind == raft.Confirm && (m.Term == r.Term || r.is == "replies to an old Confirm") {
 		r.Send(raft.Message{Kind: raft.ConfirmReply, To: m.From, Round: m.Round})
 	}
-	current := m.Term == r.Term || r.is == "counts a confirmation of an older term"
+	current := m.Term == r.Term || r.is == "counts a confirmation from an older term"
 	if !current || m.Kind != raft.ConfirmReply {
 		return
 	}
@@ -556,7 +557,7 @@ func (s *sessions) Apply(command raft.Command, execute func() protocol.Reply) pr
 	if seen && s.is != "executes every attempt" {
 		return reply
 	}
-	if s.is == "waits for a write that its session gave up" && command.Seq > len(s.replies[command.Client])+1 {
+	if s.is == "waits for an abandoned write" && command.Seq > len(s.replies[command.Client])+1 {
 		return s.replies[command.Client][len(s.replies[command.Client])]
 	}
 	if s.replies[command.Client] == nil || s.is == "recognizes only the last write" {

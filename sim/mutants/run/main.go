@@ -19,9 +19,10 @@ type options struct {
 
 func main() {
 	var o options
-	flag.IntVar(&o.seeds, "seeds", 0, "also search this many simulated clusters; builds the simulator for each mutant")
-	flag.BoolVar(&o.verbose, "v", false, "print each patch, and the output of its test")
-	flag.BoolVar(&o.updateDocs, "update-docs", false, "search, and write the results into "+page)
+	flag.IntVar(&o.seeds, "seeds", 0, "also search for each mutant in this many simulated clusters "+
+		"(rebuilds the simulator for each mutant)")
+	flag.BoolVar(&o.verbose, "v", false, "print each patch and the output of its test")
+	flag.BoolVar(&o.updateDocs, "update-docs", false, "search with the simulator and record the results in "+page)
 	flag.Parse()
 	if o.updateDocs && o.seeds == 0 {
 		o.seeds = docsSeeds
@@ -67,7 +68,7 @@ func choose(names []string) (chosen []*mutants.Mutant, err error) {
 	for _, name := range names {
 		at := slices.IndexFunc(all, func(m *mutants.Mutant) bool { return m.Name == name })
 		if at < 0 {
-			return nil, fmt.Errorf("there is no %s/%s.patch", mutants.Folder, name)
+			return nil, fmt.Errorf("unknown mutant: %s/%s.patch does not exist", mutants.Folder, name)
 		}
 		chosen = append(chosen, all[at])
 	}

@@ -52,11 +52,11 @@ func TestTwo_IsBroken(t *testing.T) { t.Error("always") }
 		}
 		output, err := trials.test(chosen[0])
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s with %s: got %v, want %q\n%s", c.test, c.value, err, c.want, output)
+			t.Errorf("%s with two = %s: got error %v, want %q; output:\n%s", c.test, c.value, err, c.want, output)
 		}
 	}
 	if text, err := os.ReadFile("sum/sum.go"); string(text) != source {
-		t.Errorf("the source has changed: %q, %v", text, err)
+		t.Errorf("after the trials, the source file contains %q (error: %v), want it unchanged", text, err)
 	}
 }
 
@@ -65,10 +65,10 @@ func TestTable_MovesOneMutantAndKeepsTheOthers(t *testing.T) {
 	got, err := updateTable(head+"| 2026-01-01 | 10 | a |\n| 2026-01-01 | 9 | b, c |\n\nafter\n", "b", "2026-02-02 | 12")
 	want := head + "| 2026-02-02 | 12 | b |\n| 2026-01-01 | 9 | c |\n| 2026-01-01 | 10 | a |\n\nafter\n"
 	if got != want || err != nil {
-		t.Errorf("got %v:\n%s\nwant:\n%s", err, got, want)
+		t.Errorf("updateTable() returned error %v and text:\n%s\nwant:\n%s", err, got, want)
 	}
 	if _, err := updateTable("no table", "b", "2026-02-02 | 12"); err == nil {
-		t.Error("a page without the table is accepted")
+		t.Error("updateTable() succeeded for a page without a table, want an error")
 	}
 }
 
@@ -80,7 +80,7 @@ func TestTable_HasEachMutantWithValidFlagsOfTheSimulator(t *testing.T) {
 	}
 	text, err := os.ReadFile(page)
 	if err != nil || !table.Match(text) {
-		t.Fatalf("%s has no table of searches: %v", page, err)
+		t.Fatalf("cannot find the table of search results in %s (error: %v)", page, err)
 	}
 	var listed []string
 	for _, cells := range row.FindAllStringSubmatch(table.FindStringSubmatch(string(text))[2], -1) {
@@ -94,14 +94,14 @@ func TestTable_HasEachMutantWithValidFlagsOfTheSimulator(t *testing.T) {
 		flags := flag.NewFlagSet(m.Name, flag.ContinueOnError)
 		c.Bind(flags)
 		if err := flags.Parse(m.Simulator); err != nil || c.Check() != nil {
-			t.Errorf("%s has wrong flags of the simulator: %v, %v", m.Name, err, c.Check())
+			t.Errorf("%s has invalid simulator flags: parse error %v, validation error %v", m.Name, err, c.Check())
 		}
 		if !slices.Contains(listed, m.Name) {
-			t.Errorf(`%s lacks %s: make mutants ARGS="-update-docs %[2]s"`, page, m.Name)
+			t.Errorf(`%s does not list %s; run: make mutants ARGS="-update-docs %[2]s"`, page, m.Name)
 		}
 		listed = slices.DeleteFunc(listed, func(name string) bool { return name == m.Name })
 	}
 	if len(listed) > 0 {
-		t.Errorf("%s lists %v, which no patch with flags of the simulator has as its name", page, listed)
+		t.Errorf("%s lists %v, but there are no patches with those names and a Simulator line", page, listed)
 	}
 }

@@ -19,7 +19,7 @@ func TestSimulator_FindsReintroducedRealBugs(t *testing.T) {
 	for _, m := range chosen {
 		t.Run(m.Name, func(t *testing.T) {
 			if failure, err := trials.search(m, 200); failure == nil {
-				t.Errorf("no seed finds it (error: %v)", err)
+				t.Errorf("none of the 200 seeds found the bug (error: %v)", err)
 			}
 		})
 	}

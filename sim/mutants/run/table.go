@@ -40,7 +40,7 @@ func writeDocs(name, seed string) error {
 func updateTable(text, name, result string) (string, error) {
 	match := table.FindStringSubmatch(text) // the whole table, the header, and the rows
 	if match == nil {
-		return "", fmt.Errorf("%s has no table of searches", page)
+		return "", fmt.Errorf("cannot find the table of search results in %s", page)
 	}
 	names := map[string][]string{result: {name}}
 	for _, cells := range row.FindAllStringSubmatch(match[2], -1) {

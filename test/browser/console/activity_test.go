@@ -17,7 +17,7 @@ func TestConsole_HeadlineSaysThatWritesAreRefused(t *testing.T) {
 	c := resptest.Dial(t, n.Addr())
 	p := browser.Open(t, page(n, ""))
 	c.Words("CONFIG SET maxmemory 1")
-	p.Wait(`document.querySelector('#state.bad')?.textContent === 'refuses writes'`)
+	p.Wait("document.querySelector('#state.bad')?.textContent === 'rejecting writes'")
 	p.Wait(`document.querySelector('.reasons').textContent.includes('raise memory-limit')`)
 	c.Words("CONFIG SET maxmemory 0")
 	p.Wait(`document.querySelector('#state.good')`)
@@ -53,7 +53,7 @@ func TestConsole_NoPageCutsOffATable(t *testing.T) {
 		for _, width := range []int64{1920, 1366, 1280} {
 			p.Resize(width, 800)
 			if cut := browser.Value[string](p, cutOff); cut != "" {
-				t.Errorf("at %d pixels, the page %s cuts off: %s", width, name, cut)
+				t.Errorf("at a width of %d pixels, page %s clips: %s", width, name, cut)
 			}
 		}
 	}

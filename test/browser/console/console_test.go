@@ -87,7 +87,7 @@ func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
 	p.Wait(`document.querySelector('.calls')?.textContent.includes('native.GET')`)
 	p.Wait(operations + `.querySelectorAll('.times span').length >= 2`)
 	if charts := browser.Value[int](p, `document.querySelectorAll('.chart').length`); charts != 11 {
-		t.Errorf("%d charts", charts)
+		t.Errorf("the overview shows %d charts, want 11", charts)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestConsole_DrainThatItsButtonStartsEnds(t *testing.T) {
 	p.Click("#cluster tbody tr:last-child button")
 	p.Wait(`document.querySelector('dialog[open]')?.textContent.includes('move to other nodes')`)
 	if said := browser.Value[string](p, last+`.textContent`); strings.Contains(said, "draining") {
-		t.Fatal("the drain has begun before the answer")
+		t.Fatal("the drain started before the dialog was confirmed")
 	}
 	p.Click("dialog .main")
 	p.Wait(last + `.textContent.includes('draining')`)
@@ -137,7 +137,7 @@ func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	p.Click(".value .danger")
 	p.Wait(`document.querySelector('dialog[open]')`)
 	p.Click("dialog .main")
-	p.Wait(`document.querySelector('.list').textContent.includes('No key matches')`)
+	p.Wait("document.querySelector('.list').textContent.includes('No keys match')")
 }
 
 func TestConsole_KeyBrowserShowsElements(t *testing.T) {
@@ -195,14 +195,14 @@ func TestConsole_UserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {
 		p := browser.Open(t, strings.Replace(page(c.Nodes()[0], "cluster"), "http://", "http://"+user+":secret@", 1))
 		p.Wait(`document.querySelectorAll('#cluster .strip').length === 2`)
 		if seen := browser.Value[string](p, texts); strings.Contains(seen, "Drain") != writes || strings.Contains(seen, "Back up") != writes {
-			t.Errorf("%s sees the buttons %s", user, seen)
+			t.Errorf("user %s sees the buttons %s, want Drain and Back up visible: %v", user, seen, writes)
 		}
 		p.Press("3") // shortcut for the Keys page
 		p.Wait(`document.querySelector('.list .link')`)
 		p.Click(".list .link")
 		p.Wait(`document.querySelector('.value textarea')?.value === 'value of k'`)
 		if seen := browser.Value[string](p, texts); strings.Contains(seen, "Delete") != writes || strings.Contains(seen, "Save") != writes {
-			t.Errorf("%s sees the buttons %s", user, seen)
+			t.Errorf("user %s sees the buttons %s, want Delete and Save visible: %v", user, seen, writes)
 		}
 	}
 }

@@ -93,7 +93,7 @@ func TestConsole_ValuesHavePagesOrdersGroupsAndEditors(t *testing.T) {
 
 	press(p, ".list", "Delete these…")
 	press(p, "dialog[open]", "Delete")
-	p.Wait(`document.querySelector('.list').textContent.includes('No key matches')`)
+	p.Wait("document.querySelector('.list').textContent.includes('No keys match')")
 }
 
 func TestConsole_MemoryScanDrawsATreemapOfTheReadableKeys(t *testing.T) {
@@ -144,7 +144,7 @@ func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
 	n := node(t)
 	run(t, n, `redis.call('HSET', 'user', 'name', 'Ann')`)
 	if reply := send(t, n.Addr(), "ACL", "SETUSER", "default", "-hpttl"); reply[0] == '-' {
-		t.Fatal(reply)
+		t.Fatalf("ACL SETUSER failed: %s", reply)
 	}
 	p := browser.Open(t, "about:blank")
 	p.ExpectRefusals()
@@ -156,6 +156,6 @@ func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
 func run(t *testing.T, n *vegadb.Node, script string) {
 	t.Helper()
 	if reply := send(t, n.Addr(), "EVAL", script, "0"); reply[0] == '-' {
-		t.Fatal(reply)
+		t.Fatalf("EVAL failed: %s", reply)
 	}
 }

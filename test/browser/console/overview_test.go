@@ -101,11 +101,11 @@ func TestConsole_FirstPageShowsErrorsOfAllNodesAndAKilledNodeWithinFiveSeconds(t
 	says("#state:not(.good)", "2 of 3 nodes up")
 	says(".summary .reasons", "node killed is down")
 	if took := time.Since(killed); took > 5*time.Second {
-		t.Errorf("the page shows the dead node after %s", took)
+		t.Errorf("the page reported the dead node after %s, want at most 5s", took)
 	} else {
-		t.Logf("the page shows the dead node after %s", took)
+		t.Logf("the page reported the dead node after %s", took)
 	}
-	says(".missing", "No figures from killed")
+	says(".missing", "No metrics from killed")
 	says(".events", "node killed is down")
 	says(".events", "at node killed")
 	says("#errors", "3 errors") // the dead node's history is still shown

@@ -13,8 +13,8 @@ func TestConsole_ListsIndexesAndSearchesThem(t *testing.T) {
 	p.Wait(`document.querySelector('.indexes')?.textContent.includes('has no index')`)
 
 	send(t, n.Addr(), "FT.CREATE", "pets", "PREFIX", "1", "pet:", "SCHEMA", "name", "TEXT", "age", "NUMERIC")
-	p.Wait(`/pets\s+HASH pet:\*\s+@name TEXT, @age NUMERIC\s+25\s+0\s.*100 %/s.test(
-		document.querySelector('.indexes').innerText)`)
+	p.Wait("/pets\\s+HASH pet:\\*\\s+@name TEXT, @age " +
+		"NUMERIC\\s+25\\s+0\\s.*100%/s.test(document.querySelector('.indexes').innerText)")
 
 	const results = `document.querySelector('.query').innerText`
 	press(p, ".indexes", "pets")

@@ -21,7 +21,7 @@ type Program struct {
 
 // Programs holds all programs, keyed by name.
 var Programs = map[string]Program{
-	"asynq":             {"github.com/hibiken/asynq", "jobs: at once, later, unique; statistics", asynqJobs},
+	"asynq":             {"github.com/hibiken/asynq", "jobs: immediate, delayed, unique; statistics", asynqJobs},
 	"centrifuge":        {"github.com/centrifugal/centrifuge", "two nodes share a channel's history and presence", centrifugeNodes},
 	"gin-sessions":      {"github.com/gin-contrib/sessions", "a session's counter over HTTP", ginSessions},
 	"go-redis":          {"github.com/redis/go-redis/v9", "strings, pipelines, SCAN, a channel", goRedis},
@@ -31,8 +31,8 @@ var Programs = map[string]Program{
 	"redigo":            {"github.com/gomodule/redigo", "strings, MULTI, a script", redigoClient},
 	"redis-exporter":    {"github.com/oliver006/redis_exporter", "metrics for Prometheus", redisExporter},
 	"redis-rate":        {"github.com/go-redis/redis_rate/v10", "5 of 8 requests pass a rate limit", redisRate},
-	"redislock":         {"github.com/bsm/redislock", "a lock: owner, refusal, refresh", redisLock},
-	"redsync":           {"github.com/go-redsync/redsync/v4", "a lock: owner, refusal, extension", redsyncLock},
+	"redislock":         {"github.com/bsm/redislock", "a lock: owner, contention, refresh", redisLock},
+	"redsync":           {"github.com/go-redsync/redsync/v4", "a lock: owner, contention, extension", redsyncLock},
 	"rueidis":           {"github.com/redis/rueidis", "client-side caching: another client's write is seen", rueidisCache},
 	"rueidis-cluster":   {"github.com/redis/rueidis", "cluster client: 50 keys", rueidisCluster},
 	"scs":               {"github.com/alexedwards/scs/redisstore", "sessions: stored, found, deleted", scsSessions},

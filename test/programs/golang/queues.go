@@ -19,7 +19,7 @@ func asynqJobs(addr string) {
 	must(queue.Enqueue(asynq.NewTask("later", []byte("2")), asynq.ProcessIn(time.Second)))
 	must(queue.Enqueue(asynq.NewTask("once", nil), asynq.Unique(time.Minute), asynq.Retention(time.Minute)))
 	_, err := queue.Enqueue(asynq.NewTask("once", nil), asynq.Unique(time.Minute))
-	equal("duplicate refused", errors.Is(err, asynq.ErrDuplicateTask), true)
+	equal("duplicate rejected", errors.Is(err, asynq.ErrDuplicateTask), true)
 
 	worker := asynq.NewServer(server, asynq.Config{
 		Concurrency:              4,

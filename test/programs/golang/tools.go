@@ -31,7 +31,7 @@ func redsyncLock(addr string) {
 	b := locks.NewMutex("lock", redsync.WithTries(1))
 	check(a.Lock())
 	var taken *redsync.ErrTaken
-	equal("second owner refused", errors.As(b.Lock(), &taken), true)
+	equal("second owner rejected", errors.As(b.Lock(), &taken), true)
 	equal("extend", must(a.Extend()), true)
 	equal("unlock", must(a.Unlock()), true)
 	check(b.Lock())
@@ -41,7 +41,7 @@ func redisLock(addr string) {
 	locks := redislock.New(newGoRedis(addr))
 	lock := must(locks.Obtain(ctx, "lock", time.Minute, nil))
 	_, err := locks.Obtain(ctx, "lock", time.Minute, nil)
-	equal("second owner refused", err, redislock.ErrNotObtained)
+	equal("second owner rejected", err, redislock.ErrNotObtained)
 	check(lock.Refresh(ctx, time.Hour, nil))
 	equal("refreshed", must(lock.TTL(ctx)) > 59*time.Minute, true)
 	check(lock.Release(ctx))
@@ -141,7 +141,7 @@ func redisExporter(addr string) {
 	repeat(func() error {
 		metrics = page(http.DefaultClient, server.URL+"/metrics")
 		if !strings.Contains(metrics, `redis_db_keys{db="db0"} 2`) {
-			return errors.New("the metrics do not count 2 keys")
+			return errors.New("the metrics do not report 2 keys")
 		}
 		return nil
 	})

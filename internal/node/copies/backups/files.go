@@ -75,8 +75,8 @@ func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 	if m.Disk == nil && !m.inMemory.claim(part) {
 		// Close idle backups, so that the client's retry can succeed.
 		m.open.closeIdle(m.Clock(), backupIdle)
-		return wire.Errorf(wire.Busy, "a node without a disk keeps only %d files of backups; "+
-			"try again when one has been read", maxBackupsInMemory)
+		return wire.Errorf(wire.Busy, "a node without a disk can hold only %d backup files at a time; try "+
+			"again after one has been read", maxBackupsInMemory)
 	}
 	go m.writeOnce(part)
 	select {

@@ -52,7 +52,7 @@ func TestManager_BacksUpAFullCacheWithoutADisk(t *testing.T) {
 		check(t, err)
 	}
 	if info, err := snapshot.Verify(fs, path); err != nil || info.Entries != 1000 {
-		t.Errorf("the file has %d entries, want 1000 (error: %v)", info.Entries, err)
+		t.Errorf("Verify() = %d entries, %v; want 1000, nil", info.Entries, err)
 	}
 }
 

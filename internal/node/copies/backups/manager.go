@@ -103,7 +103,7 @@ func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, 
 		return barrierToken(id), partitions, partition.WithStatus(err)
 	}
 	if err := binary.Read(m.Rand, binary.LittleEndian, &token); err != nil {
-		return 0, 0, fmt.Errorf("create the token of a backup: %w", err)
+		return 0, 0, fmt.Errorf("generate a backup token: %w", err)
 	}
 	// The top bit is never set in a token that barrierToken returns, so the two kinds cannot
 	// collide.

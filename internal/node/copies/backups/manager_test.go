@@ -107,13 +107,13 @@ func TestManager_OpenBackupsAreBounded(t *testing.T) {
 		tokens = append(tokens, token)
 	}
 	if _, err := begin(t, m); !errors.Is(err, nodeapi.ErrBackupBusy) {
-		t.Fatalf("one too many: %v", err)
+		t.Fatalf("BeginAll with maxBackups open = %v, want ErrBackupBusy", err)
 	}
 	for _, number := range []int{0, 1, 1} { // a repeated End is harmless
 		m.End(tokens[0], number)
 	}
 	if _, err := read(t, m, tokens[0]); !errors.Is(err, nodeapi.ErrBackupGone) {
-		t.Errorf("after its end: %v", err)
+		t.Errorf("Read after End = %v, want ErrBackupGone", err)
 	}
 	_, err := begin(t, m)
 	check(t, err)
@@ -127,10 +127,10 @@ func TestManager_OpenBackupsAreBounded(t *testing.T) {
 		check(t, err)
 	}
 	if _, err := begin(t, m); !errors.Is(err, nodeapi.ErrBackupBusy) {
-		t.Errorf("one too many: %v", err)
+		t.Errorf("BeginAll with no idle backup = %v, want ErrBackupBusy", err)
 	}
 	if _, err := read(t, m, tokens[1]); err != nil {
-		t.Errorf("the one that was read: %v", err)
+		t.Errorf("Read of the recently read backup failed: %v", err)
 	}
 }
 
@@ -143,15 +143,15 @@ func TestManager_ClosesAnIdleBackup(t *testing.T) {
 	b := m.open.Acquire(token) // simulate a read in progress
 	m.Expire(now.Add(10 * backupTimeout))
 	if b == nil || len(m.open.byToken) != 1 {
-		t.Fatal("closed too early")
+		t.Fatal("the backup was closed before its timeout or during a read")
 	}
 	m.open.Release(b, now.Add(10*backupTimeout))
 	m.Expire(now.Add(10*backupTimeout + backupTimeout/2))
 	if len(m.open.byToken) != 1 {
-		t.Fatal("closed too early after a read")
+		t.Fatal("the backup was closed less than backupTimeout after a read")
 	}
 	m.Expire(now.Add(12 * backupTimeout))
 	if _, err := read(t, m, token); !errors.Is(err, nodeapi.ErrBackupGone) {
-		t.Errorf("reading an expired backup: error %v, want ErrBackupGone", err)
+		t.Errorf("Read of an expired backup = %v, want ErrBackupGone", err)
 	}
 }

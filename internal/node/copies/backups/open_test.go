@@ -41,7 +41,7 @@ func TestOpenBackups_LongestIdleOneIsClosedForANewOneUnlessItIsRead(t *testing.T
 		addBackup(t, &d, 10+i, firstRead.Add(time.Minute))
 	}
 	if err := d.Fill(3, firstRead.Add(backupIdle), nil); !errors.Is(err, nodeapi.ErrBackupBusy) {
-		t.Errorf("Fill() of one backup too many = %v, want %v", err, nodeapi.ErrBackupBusy)
+		t.Errorf("Fill() with maxBackups open = %v, want %v", err, nodeapi.ErrBackupBusy)
 	}
 	if err := d.Fill(10, firstRead.Add(time.Minute), func(*openBackup) {}); err != nil || second.closed != 0 {
 		t.Errorf("Fill() of an open backup = %v and closed %d files, want nil and 0", err, second.closed)
@@ -70,7 +70,7 @@ func TestOpenBackups_FileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
 	b := d.Acquire(1)
 	d.End(1)
 	if d.End(1); f.closed != 0 || d.Acquire(1) != nil {
-		t.Error("closed while it is read, or found after its end")
+		t.Error("after End during a read, want the file to stay open and Acquire to return nil")
 	}
 	if d.Release(b, firstRead); f.closed != 1 {
 		t.Errorf("the file was closed %d times, want once", f.closed)

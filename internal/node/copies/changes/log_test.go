@@ -98,17 +98,18 @@ func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 
 	page, _, err := a.ReadPage(0, base.Index)
 	if err != nil || base.Index != 1 || len(page.Records) != 1 || page.Records[0].Index != 2 {
-		t.Errorf("base snapshot at %d, then %+v, %v", base.Index, page, err)
+		t.Errorf("base.Index = %d and ReadPage() = %+v, %v; want 1 and a single record with index 2",
+			base.Index, page, err)
 	}
 	if all, err := a.Inventory(); err != nil || len(all.Bases) != 1 || all.VersionOffset != 7 {
 		t.Errorf("Inventory() = %+v, %v; want 1 base snapshot and the version offset 7", all, err)
 	}
 	if _, size, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, make([]byte, 10)); err != nil || size != base.Bytes {
-		t.Errorf("%d bytes, %v", size, err)
+		t.Errorf("ReadBaseSnapshot() = size %d, %v; want %d, nil", size, err, base.Bytes)
 	}
 	base.Holder++
 	if _, _, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, make([]byte, 10)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the file of another node: %v", err)
+		t.Errorf("ReadBaseSnapshot of another node's file = %v, want os.ErrNotExist", err)
 	}
 }
 
@@ -119,6 +120,6 @@ func TestLog_WithoutARecorderServesOnlyTheLastMinuteOfWatches(t *testing.T) {
 		t.Errorf("Inventory() error = %v, Stats() = %+v; want an error and nil", err, l.Stats())
 	}
 	if now := l.Partitions.Now(); l.TooOld(now) || !l.TooOld(now-61_000) {
-		t.Error("the limit is not a minute")
+		t.Error("TooOld must be false for the current time and true for 61 seconds ago")
 	}
 }

@@ -103,7 +103,8 @@ func (i *job) divide(
 			keys++
 		}
 		if r.Database >= database.Count {
-			return 0, fmt.Errorf("at byte %d: key %.64q is in database %d, and VegaDB has the databases 0 to %d",
+			return 0, fmt.Errorf("at byte %d: key %.64q is in database %d, but VegaDB supports only "+
+				"databases 0 to %d",
 				r.Offset, r.Key, r.Database, database.Count-1)
 		}
 		key = database.AppendKey(key[:0], r.Database, r.Key)
@@ -153,7 +154,7 @@ func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 		t := w.tables[w.Slots.Of(key)]
 		value := &rdb.Value{Text: definitions}
 		if err := w.types.Store(t, t.Hash(key), key, value, store.Meta{Version: Index}, w.Now); err != nil {
-			return fmt.Errorf("the search indexes of database %d: %w", db, err)
+			return fmt.Errorf("store the search indexes of database %d: %w", db, err)
 		}
 	}
 	return nil
@@ -164,7 +165,7 @@ func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 func (i *job) admitValue(bytes int64) error {
 	budget := i.Memory.Budget()
 	if i.Memory.Resident()+2*bytes > budget.Size()-budget.Headroom()/4 {
-		return fmt.Errorf("the memory budget has no room for two copies of this value (%d MiB or more); "+
+		return fmt.Errorf("the memory budget is too small for two copies of this value (%d MiB or more); "+
 			"give the container or machine more memory for the import", bytes>>20)
 	}
 	return nil

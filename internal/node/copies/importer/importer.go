@@ -91,7 +91,7 @@ func (i *job) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries
 		err = fmt.Errorf(advice, err)
 	}
 	if e, ok := errors.AsType[rdb.UnsupportedError](err); ok && e.Skippable() {
-		err = fmt.Errorf("%w; vega-client load --on-error skip loads the other keys", err)
+		err = fmt.Errorf("%w; to load the other keys, use vega-client load --on-error skip", err)
 	}
 	if err != nil {
 		return 0, nil, err

@@ -86,12 +86,14 @@ func TestRun_StoresEachKeyInItsPartitionAtTheFirstIndex(t *testing.T) {
 			keys += table.Len()
 			table.Scan(0, 10*testKeys, func(e *store.Entry) {
 				if int(o.Slots.Of(e.Key)) != partition || e.Version != Index || string(e.Value) != "value" {
-					t.Errorf("%s: partition %d has %+v", name, partition, e)
+					t.Errorf("%s: partition %d contains %+v, want only its own keys, with version %d and "+
+						"the imported value",
+						name, partition, e, Index)
 				}
 			})
 		}
 		if keys != testKeys {
-			t.Errorf("%s: %d keys", name, keys)
+			t.Errorf("%s: imported %d keys, want %d", name, keys, testKeys)
 		}
 	}
 }
@@ -100,7 +102,7 @@ func TestRun_FailsAboveTheMemoryLimit(t *testing.T) {
 	for name, source := range sources {
 		o, _ := target(t, 1)
 		if _, err := Run(t.Context(), source(t), o); err == nil || !strings.Contains(err.Error(), "memory-limit") {
-			t.Errorf("%s: Run error = %v, want one that names memory-limit", name, err)
+			t.Errorf("%s: Run() = %v, want an error that mentions memory-limit", name, err)
 		}
 	}
 }
@@ -118,10 +120,10 @@ func TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit(t *testing.T) {
 	}
 	runtime.ReadMemStats(&after)
 	if data := o.Memory.Data(); data < keys*valueBytes {
-		t.Errorf("%d bytes were imported, want %d", data, keys*valueBytes)
+		t.Errorf("imported %d bytes, want at least %d", data, keys*valueBytes)
 	}
 	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > keys*valueBytes/2 {
-		t.Errorf("the import has allocated %d bytes of buffers", allocated)
+		t.Errorf("the import allocated %d bytes, want at most half the size of the data", allocated)
 	}
 }
 
@@ -159,7 +161,8 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 		}
 		want, _ := run(0)
 		if got, steps := run(16 << 20); got != want || steps < 20 {
-			t.Errorf("%s: checksum %x after %d steps, want %x after many", value.TypeName(), got, steps, want)
+			t.Errorf("%s: checksum = %x after %d progress calls, want %x after at least 20",
+				value.TypeName(), got, steps, want)
 		}
 	}
 }
@@ -171,7 +174,8 @@ func TestRun_NamesTheValueForWhichTheContainerHasNoRoom(t *testing.T) {
 		_, err := Run(t.Context(), rdbSourceOf(t, 1, &rdb.Value{Text: make([]byte, bytes)}), o)
 		refused := strings.Contains(fmt.Sprint(err), `"key0": the memory budget`)
 		if fits != (err == nil) || fits == refused {
-			t.Errorf("importing %d bytes returned %v", bytes, err)
+			t.Errorf("importing %d bytes returned %v, want success=%v and any error to name the key",
+				bytes, err, fits)
 		}
 	}
 }

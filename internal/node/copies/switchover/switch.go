@@ -68,7 +68,7 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 		case m.Up() || m.ID == s.Network.Self():
 			all.Go(func() { errs[i] = s.Network.CallJSON(ctx, m.ID, peers.CallStandby, call, &statuses[i]) })
 		default:
-			errs[i] = errors.New("it is down")
+			errs[i] = errors.New("the node is down")
 		}
 	}
 	all.Wait()
@@ -91,7 +91,7 @@ func (s *Switch) Handle(ctx context.Context, call *standbyCall) (any, error) {
 	defer cancel()
 	for call.Await != "" && s.State.On() != (call.Await == metagroup.On) {
 		if !timeutil.Sleep(ctx, time.Millisecond) {
-			return nil, errors.New("the setting has not arrived in time")
+			return nil, errors.New("timed out waiting for the standby setting to be applied")
 		}
 	}
 	if call.Await == metagroup.On {

@@ -40,7 +40,7 @@ func TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived(t *testing.T) {
 		s := Switch{State: new(standby.State), Partitions: newSet(t, store.NewMemory(0))}
 		call := []byte(`{"await":"on","complete":77}`)
 		if _, err := peers.HandleJSON(s.Handle)(t.Context(), call); err == nil {
-			t.Error("a node that takes writes confirms that it is a standby")
+			t.Error("Handle succeeded before the standby setting was applied, want an error")
 		}
 		time.AfterFunc(time.Second, func() {
 			s.State.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: metagroup.On}}})

@@ -59,7 +59,7 @@ func IsHuge(e *store.Entry, tableBytes int64) bool {
 }
 
 // errViewLost means that a view could not read its old values back from its temporary file.
-var errViewLost = errors.New("cannot read the temporary file with the keys of the split; check the disk")
+var errViewLost = errors.New("cannot read the temporary file that holds the keys being split off; check the disk")
 
 // Fill moves the child's keys to t, the child's table, which must be empty. It reads the keys from
 // View in batches and deletes each batch from the parent's table, so it needs little memory beyond

@@ -50,14 +50,15 @@ func TestFork_DividesTheEntries(t *testing.T) {
 	defer f.View.Close()
 	for i := range keys { // the parent continues to accept writes
 		if _, err := apply(command.AppendDelete(command.Begin(nil), key(i), command.DeleteOp{})); err != nil != (ring.Slot(key(i)) >= at) {
-			t.Fatalf("key %d: %v", i, err)
+			t.Fatalf("deleting key %d through the parent: error = %v, want an error if and only if "+
+				"the key has moved", i, err)
 		}
 	}
 	if err := f.Fill(child, func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if parent.Len() != 0 {
-		t.Errorf("the parent still has %d entries", parent.Len())
+		t.Errorf("parent has %d entries after Fill, want 0", parent.Len())
 	}
 	for i := range keys {
 		h := child.Hash(key(i))
@@ -67,7 +68,8 @@ func TestFork_DividesTheEntries(t *testing.T) {
 		found := s.Find(h, key(i), &e)
 		s.Unlock()
 		if found != (ring.Slot(key(i)) >= at) || (found && e.Version != uint64(i+1)) {
-			t.Errorf("key %d: %v, version %d", i, found, e.Version)
+			t.Errorf("key %d in the child: found = %v, version = %d; want it found only if moved, with version %d",
+				i, found, e.Version, i+1)
 		}
 	}
 }
@@ -87,10 +89,10 @@ func TestFork_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	into := store.New(store.Options{})
 	defer into.Close()
 	if err := f.Fill(into, func() error { return stop }); err != stop {
-		t.Errorf("fill: %v", err)
+		t.Errorf("Fill() = %v, want %v", err, stop)
 	}
 	if err := new(Parent).DropMoved(table, func([]byte) bool { return false }, func() error { return stop }); err != stop {
-		t.Errorf("drop: %v", err)
+		t.Errorf("DropMoved() = %v, want %v", err, stop)
 	}
 }
 
@@ -146,7 +148,7 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	}
 	check := func() error {
 		if got := p.Databases(table); got != want {
-			return fmt.Errorf("%v, not %v", got, want)
+			return fmt.Errorf("Databases() = %v, want %v", got, want)
 		}
 		return nil
 	}
@@ -166,7 +168,7 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	}
 	change(0, 5) // swap before a late copy has finished
 	if p.CountIsExact() {
-		t.Error("the count is exact before the moved keys are known")
+		t.Error("CountIsExact() = true before CountMoved, want false")
 	}
 	p.CountMoved(f, child)
 	table.SetTime(2)
@@ -185,7 +187,7 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	}))
 	p.EndSplit()
 	if err := errors.Join(err, check()); err != nil || steps < 3 {
-		t.Errorf("after %d steps: %v", steps, err)
+		t.Errorf("DropMoved took %d steps with error %v, want at least 3 steps and no error", steps, err)
 	}
 }
 
@@ -219,7 +221,8 @@ func TestMirror_FillsTheChildAtTheEntryOfTheSplit(t *testing.T) {
 	}
 	putAll("latest")
 	if m.Pending() > maxPending || !p.Mirrors(m) || p.BeginMirror(split, g, table, child) != nil {
-		t.Fatalf("%d keys are pending, or the mirror is not the only one", m.Pending())
+		t.Fatalf("Pending() = %d, want at most %d, a valid mirror, and a second BeginMirror to fail",
+			m.Pending(), maxPending)
 	}
 	f := apply(command.AppendSplit(command.Begin(nil), split))
 	defer f.View.Close()
@@ -230,7 +233,8 @@ func TestMirror_FillsTheChildAtTheEntryOfTheSplit(t *testing.T) {
 	for i := range keys {
 		key := fmt.Append(nil, i)
 		if got := child.ValueBytes(key); got == table.ValueBytes(key) != (ring.Slot(key) >= split.At) {
-			t.Fatalf("key %s has %d bytes in the child", key, got)
+			t.Fatalf("child's value for key %s has %d bytes, want the parent's value if and only if "+
+				"the key has moved", key, got)
 		}
 	}
 }

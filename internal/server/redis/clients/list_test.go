@@ -52,7 +52,7 @@ func TestWriteList_HasClientsInTheOrderOfTheirIDs(t *testing.T) {
 		w := resp.Writer{Proto: 2}
 		WriteList(&w, bytes.Fields([]byte(args)), x, all())
 		if got := string(w.Buf); got != want {
-			t.Errorf("%q:\ngot  %q\nwant %q", args, got, want)
+			t.Errorf("WriteList(%q):\ngot  %q\nwant %q", args, got, want)
 		}
 	}
 }

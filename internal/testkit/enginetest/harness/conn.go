@@ -39,7 +39,7 @@ func (h *Harness) Connect() *Conn {
 	c.Client = resptest.New(h.T, &transport{conn: c})
 	ses, refused := h.Server.Admit(clientAddr, clientAddr, c)
 	if ses == nil {
-		h.T.Fatalf("connection refused: %s", refused.String())
+		h.T.Fatalf("Admit() rejected the connection: %s", refused.String())
 	}
 	ses.RedisCluster = h.RedisCluster
 	c.Session = ses
@@ -170,7 +170,8 @@ func (c *Conn) Settle() {
 				c.FlushLog()
 			}
 		case <-expired:
-			c.T.Fatalf("%d requests still wait, parked=%v", c.Session.Queue.Open, c.Session.Paused)
+			c.T.Fatalf("timed out with %d requests in flight (session paused: %v)",
+				c.Session.Queue.Open, c.Session.Paused)
 		}
 	}
 }
@@ -193,7 +194,7 @@ func (c *Conn) awaitLog() {
 	select {
 	case <-safe:
 	case <-time.After(Timeout):
-		c.T.Fatal("the log is not durable in time")
+		c.T.Fatal("timed out waiting for the log to become durable")
 	}
 }
 

@@ -225,7 +225,7 @@ func (h *Harness) KeyIn(partition int) string {
 			return key
 		}
 	}
-	h.T.Fatalf("found no key of partition %d", partition)
+	h.T.Fatalf("found no key that belongs to partition %d", partition)
 	return ""
 }
 

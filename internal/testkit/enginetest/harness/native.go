@@ -80,7 +80,7 @@ func (c *Conn) RoundTrip(req wire.Request) (reply wire.Response) {
 	out := c.Exchange(string(req.Append(nil)))
 	frame, n, err := wire.ParseFrame([]byte(out), c.Harness.Server.Limits.MaxFrame)
 	if err != nil || n != len(out) {
-		c.T.Fatalf("%v: %d bytes of output are not one frame: %v", req.Op, len(out), err)
+		c.T.Fatalf("%v: got %d bytes of output (error: %v), want exactly one frame", req.Op, len(out), err)
 	}
 	if err := reply.Decode(frame); err != nil || reply.ID != req.ID {
 		c.T.Fatalf("the reply to %v is %+v, %v, want one with ID %d", req.Op, reply, err, req.ID)
@@ -119,7 +119,7 @@ func (c *Conn) Frames() (replies []wire.Response) {
 	for len(out) > 0 {
 		frame, n, err := wire.ParseFrame(out, c.Harness.Server.Limits.MaxFrame)
 		if err != nil || n == 0 {
-			c.T.Fatalf("%d bytes of output are no frame: %v", len(out), err)
+			c.T.Fatalf("the remaining %d bytes of output do not form a frame: %v", len(out), err)
 		}
 		var r wire.Response
 		if err := r.Decode(frame); err != nil {
@@ -135,7 +135,7 @@ func (c *Conn) Frames() (replies []wire.Response) {
 func (c *Conn) One(replies []wire.Response) wire.Response {
 	c.T.Helper()
 	if len(replies) != 1 {
-		c.T.Fatalf("%d replies, want one: %+v", len(replies), replies)
+		c.T.Fatalf("got %d replies, want 1: %+v", len(replies), replies)
 	}
 	return replies[0]
 }
@@ -148,7 +148,8 @@ func (c *Conn) ScanAll(flags uint8, prefix string, limit uint32) map[string]int 
 		r := c.Call(wire.OpScan, flags, wire.AppendScan(nil, cursor, limit, prefix))
 		var page wire.ScanPage
 		if err := page.Decode(flags, r.Body); err != nil || r.Status != wire.OK {
-			c.T.Fatalf("page at %d: %v, %v %s", cursor, err, r.Status, r.Body)
+			c.T.Fatalf("scan at cursor %d: decoding error %v, reply %v %s; want a valid page",
+				cursor, err, r.Status, r.Body)
 		}
 		var e wire.ScanEntry
 		for {
@@ -171,7 +172,7 @@ func (c *Conn) ScanAll(flags uint8, prefix string, limit uint32) map[string]int 
 func WantReply(t *testing.T, what string, r wire.Response, status wire.Status, body string) {
 	t.Helper()
 	if r.Status != status || (status < 16 && string(r.Body) != body) {
-		t.Errorf("%s: %v %q, want %v %q", what, r.Status, r.Body, status, body)
+		t.Errorf("%s: got %v %q, want %v %q", what, r.Status, r.Body, status, body)
 	}
 }
 
@@ -200,7 +201,7 @@ func ParseServerHello(t *testing.T, out string) (reply wire.ServerHello) {
 	t.Helper()
 	payload, n, err := wire.ParseHello([]byte(out))
 	if err != nil || n == 0 {
-		t.Fatalf("no hello in %q: %v", out, err)
+		t.Fatalf("output %q does not start with a server hello: %v", out, err)
 	}
 	if err := reply.Decode(payload); err != nil {
 		t.Fatal(err)

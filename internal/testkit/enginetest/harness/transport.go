@@ -19,7 +19,7 @@ type transport struct {
 
 func (t *transport) Write(p []byte) (int, error) {
 	if unread := t.conn.out; len(unread) > 0 {
-		t.conn.T.Errorf("the test sends %.60q before it has read %.200q", p, unread)
+		t.conn.T.Errorf("the test sent %.60q before reading the earlier output %.200q", p, unread)
 	}
 	t.conn.Session.Input(p)
 	return len(p), nil

@@ -138,7 +138,8 @@ func (f folder) explain(err error) error {
 	case minio.NoSuchBucket:
 		return fmt.Errorf("%s has no bucket %s", store, f.bucket)
 	case minio.AccessDenied, minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch, "ExpiredToken":
-		return fmt.Errorf("%s refuses the request (%s): check the credentials and their rights to %s", store, code, f)
+		return fmt.Errorf("%s rejected the request (%s): check the credentials and their permissions for %s",
+			store, code, f)
 	case minio.NoSuchUpload, minio.InvalidPart:
 		return fmt.Errorf("%s: %w (%s)", store, backup.ErrUploadLost, code)
 	case minio.PreconditionFailed:

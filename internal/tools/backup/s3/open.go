@@ -69,7 +69,7 @@ func parseURL(place string) (bucket, prefix string, err error) {
 	// different names.
 	unsafe := func(part string) bool { return part == "" || part == "." || part == ".." }
 	if slices.ContainsFunc(strings.Split(prefix, "/"), unsafe) {
-		return "", "", errors.New(`the prefix must not have "//", "." or ".."`)
+		return "", "", errors.New(`the prefix must not contain "//", "." or ".."`)
 	}
 	return bucket, prefix + "/", nil
 }

@@ -36,14 +36,14 @@ func TestOpen_AcceptsOnlyBucketAndPrefix(t *testing.T) {
 		dir, err := Open(t.Context(), place)
 		switch {
 		case want == "" && (!errors.Is(err, ErrInvalid) || strings.Contains(err.Error(), "hunter2")):
-			t.Errorf("%s: the error is %v", place, err)
+			t.Errorf("Open(%s) returned %v, want ErrInvalid with no password in the message", place, err)
 		case want != "" && (err != nil || dir.Path("file") != want):
-			t.Errorf("%s: %v, %v; want %s", place, dir, err, want)
+			t.Errorf("Open(%s) = %v, %v, want a folder in which the file's path is %s", place, dir, err, want)
 		}
 	}
 	useStore(t, "127.0.0.1:9000", "secret")
 	if _, err := Open(t.Context(), "s3://bucket"); !errors.Is(err, ErrInvalid) {
-		t.Errorf("an endpoint without a scheme: %v", err)
+		t.Errorf("Open() with an endpoint that has no scheme returned %v, want ErrInvalid", err)
 	}
 }
 
@@ -73,7 +73,9 @@ func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
 			return io.ErrUnexpectedEOF
 		})
 		if !errors.Is(err, io.ErrUnexpectedEOF) || completed.Load() || aborted.Load() != (size > smallBytes) {
-			t.Errorf("%d bytes: %v; completed: %t; aborted: %t", size, err, completed.Load(), aborted.Load())
+			t.Errorf("Put failing after %d bytes returned %v (completed: %t, aborted: %t), want "+
+				"io.ErrUnexpectedEOF, no completed upload, and an abort only for a multipart upload",
+				size, err, completed.Load(), aborted.Load())
 		}
 	}
 }
@@ -103,7 +105,7 @@ func TestPut_ReportsAnUploadThatMustBeginAgain(t *testing.T) {
 			return err
 		})
 		if !errors.Is(err, backup.ErrUploadLost) {
-			t.Errorf("%s: the error is %v", code, err)
+			t.Errorf("after a %s response, Put returned %v, want ErrUploadLost", code, err)
 		}
 	}
 }

@@ -109,14 +109,14 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	expectError(t, w.setArchive(t), "check the credentials")
 	useStore(t, w.proxy, "secret")
 
-	t.Log("a store that does not answer")
+	t.Log("a store that does not respond")
 	w.breakRequests(t, func(r *http.Request) bool {
 		<-r.Context().Done()
 		return true
 	})
-	expectError(t, w.setArchive(t), "the store has not answered in time")
+	expectError(t, w.setArchive(t), "the object store did not respond in time")
 
-	t.Log("cut uploads")
+	t.Log("interrupted uploads")
 	var count atomic.Int64
 	w.breakRequests(t, func(r *http.Request) bool { return r.Method == http.MethodPut && count.Add(1)%2 == 1 })
 	// SeaweedFS is slow until it has created its volumes.
@@ -174,11 +174,11 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 		return nil
 	})
 	if err != nil || !maps.Equal(got, w.data) {
-		t.Errorf("%d of %d entries: %v", len(got), len(w.data), err)
+		t.Errorf("Scan returned %d entries, want the %d that were written (error: %v)", len(got), len(w.data), err)
 	}
 	expectError(t, w.setArchive(t), "is the archive of another cluster")
 
-	t.Log("a damaged and a missing object")
+	t.Log("a corrupt and a missing object")
 	dir, name := w.largestRecords(t)
 	if err := dir.Put(name, func(out io.Writer) error { return json.NewEncoder(out).Encode("damaged") }); err != nil {
 		t.Fatal(err)
@@ -213,7 +213,7 @@ func (w *world) largestRecords(t *testing.T) (dir backup.Folder, name string) {
 		}
 	}
 	if dir == nil {
-		t.Fatal("there are no records")
+		t.Fatal("partition 0 has no record objects, want at least one")
 	}
 	return dir, name
 }

@@ -57,7 +57,7 @@ func startSeaweed(t *testing.T) *url.URL {
 	weed := exec.Command(os.Getenv("WEED"), args...)
 	weed.Dir = dir
 	if err := weed.Start(); err != nil {
-		t.Fatalf("use make test-s3: %v", err)
+		t.Fatalf("start SeaweedFS: %v (run this test with make test-s3)", err)
 	}
 	t.Cleanup(func() {
 		_ = weed.Process.Kill()
@@ -149,14 +149,15 @@ func (w *world) expectData(t *testing.T, dir backup.Folder) {
 		got[string(e.Key)] = string(e.Value)
 	}
 	if err := errors.Join(problems...); err != nil || !maps.Equal(got, w.data) {
-		t.Fatalf("%d of %d entries: %v", len(got), len(w.data), err)
+		t.Fatalf("the backup contains %d entries, want the %d that were written (error: %v)",
+			len(got), len(w.data), err)
 	}
 }
 
 func expectError(t *testing.T, err error, text string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
-		t.Errorf("the error is %v, want %q", err, text)
+		t.Errorf("got error %v, want one that contains %q", err, text)
 	}
 	t.Log(err)
 }
@@ -166,7 +167,7 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 	w.connect(t, vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 }).Addr())
 	w.write(t, 160, 256<<10) // each file needs a two-part upload
 
-	t.Run("a backup has all data, and is not overwritten", func(t *testing.T) {
+	t.Run("a backup contains all data and is not overwritten", func(t *testing.T) {
 		dir := w.folder(t, "whole")
 		w.take(t, dir, backup.Options{})
 		w.expectData(t, dir)
@@ -174,11 +175,11 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 			t.Error(err)
 		}
 		if _, err := backup.Open(w.folder(t, "who")); !errors.Is(err, backup.ErrNoBackup) {
-			t.Errorf("a part of its name: %v", err)
+			t.Errorf("Open() on a prefix of the backup's name returned %v, want ErrNoBackup", err)
 		}
 	})
 
-	t.Run("a new node imports a backup or a file of Redis", func(t *testing.T) {
+	t.Run("a new node imports a backup or an RDB file", func(t *testing.T) {
 		dir := w.folder(t, "import")
 		w.take(t, dir, backup.Options{})
 		err := dir.Put("dump.rdb", func(out io.Writer) error { return backup.WriteRDB(t.Context(), w.db, out, true) })
@@ -197,12 +198,13 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 				return nil
 			})
 			if err := errors.Join(err, db.Close()); err != nil || !maps.Equal(got, w.data) {
-				t.Errorf("%s: %d of %d entries: %v", place, len(got), len(w.data), err)
+				t.Errorf("importing %s produced %d entries, want the %d that were written (error: %v)",
+					place, len(got), len(w.data), err)
 			}
 		}
 	})
 
-	t.Run("cut uploads and downloads are repeated", func(t *testing.T) {
+	t.Run("interrupted uploads and downloads are retried", func(t *testing.T) {
 		var count atomic.Int64
 		w.breakRequests(t, func(r *http.Request) bool {
 			hasData := r.URL.Query().Has("partNumber") || r.Header.Get("Range") != ""
@@ -232,7 +234,7 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 		w.expectData(t, dir)
 	})
 
-	t.Run("a missing and a damaged object are named", func(t *testing.T) {
+	t.Run("missing and corrupt objects are reported", func(t *testing.T) {
 		dir := w.folder(t, "damaged")
 		w.take(t, dir, backup.Options{})
 		const changed, missing = "partition-00000.snap", "partition-00001.snap"
@@ -269,12 +271,12 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 		}
 		names, err := dir.Sub("2030-01-01T040000Z").List()
 		if err != nil || len(names) > 0 {
-			t.Errorf("the oldest backup has %v: %v", names, err)
+			t.Errorf("List() of the oldest backup = %v, %v, want no files", names, err)
 		}
 		w.expectData(t, dir.Sub("2030-01-02T040000Z"))
 	})
 
-	t.Run("wrong credentials and a missing bucket are named", func(t *testing.T) {
+	t.Run("wrong credentials and a missing bucket are reported", func(t *testing.T) {
 		dir, err := Open(t.Context(), "s3://no-such-bucket/x")
 		if err != nil {
 			t.Fatal(err)

@@ -33,7 +33,7 @@ func (x *Indexes) Take(e backup.Entry) bool {
 func (x Indexes) Put(ctx context.Context, db *client.Client, mode Mode) error {
 	for _, e := range x {
 		if err := putIndexes(ctx, db, e, mode); err != nil {
-			return fmt.Errorf("the search indexes in %q: %w", e.Key, err)
+			return fmt.Errorf("restoring the search indexes in %q: %w", e.Key, err)
 		}
 	}
 	return nil
@@ -52,7 +52,7 @@ func putIndexes(ctx context.Context, db *client.Client, old backup.Entry, mode M
 		case err != nil:
 			return err
 		case !database.IsDefinitions(old.Key, now.Value):
-			return errors.New("the key is an ordinary one now: rename it")
+			return errors.New("the key now holds ordinary data; rename it and try again")
 		}
 		preferred := old.Value
 		others := now.Value

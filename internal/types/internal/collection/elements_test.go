@@ -15,7 +15,7 @@ func TestSample_EveryNumberIsEquallyLikely(t *testing.T) {
 	}
 	for i, n := range seen {
 		if want := draws * 2 / size; n < want*9/10 || n > want*11/10 {
-			t.Errorf("%d was drawn %d times, not about %d", i, n, want)
+			t.Errorf("%d was drawn %d times, want about %d", i, n, want)
 		}
 	}
 }
