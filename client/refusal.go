@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -73,6 +74,6 @@ func (cl *call) batchStatus() wire.Status {
 // protocol.
 func refusesConnections(reply []byte) bool {
 	return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) ||
-		bytes.HasPrefix(reply, []byte("-ERR this port requires TLS")) ||
+		bytes.HasPrefix(reply, []byte("-ERR "+network.TLSRequiredText)) ||
 		bytes.HasPrefix(reply, []byte("-ERR the server is shutting down"))
 }

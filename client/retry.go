@@ -205,10 +205,10 @@ func (cl *call) notConnected(cause, dialErr error, clustered bool) *Error {
 		e.Status = statusCanceled
 	}
 	if to := cl.destination(); clustered && to >= 0 && cl.target == nil {
-		e.Message = fmt.Sprintf("not connected to a leader of partition %d, which may have no majority", to)
+		e.Message = wire.NotConnectedText + fmt.Sprintf(" to a leader of partition %d, which may have no majority", to)
 	}
 	if dialErr != nil {
-		e.Message = cmp.Or(e.Message, "not connected") + ": " + dialErr.Error()
+		e.Message = cmp.Or(e.Message, wire.NotConnectedText) + ": " + dialErr.Error()
 	}
 	return e
 }

@@ -89,8 +89,9 @@ func ParseURL(text string) (Options, error) {
 	return o, o.setParameters(values, scheme.tls)
 }
 
+// errURL returns an error of ParseURL. It wraps the reason, so that vega-client can print the reason alone.
 func errURL(format string, args ...any) error {
-	return fmt.Errorf("vegadb: invalid URL: "+format, args...)
+	return fmt.Errorf("vegadb: invalid URL: %w", fmt.Errorf(format, args...))
 }
 
 func (o *Options) setUser(info string) error {

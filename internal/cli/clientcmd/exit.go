@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -85,13 +86,13 @@ func (e *explanation) Error() string { return e.Message }
 const loginHint = "set --user, and the password in VEGA_PASSWORD or --password-file"
 
 // requiresTLS reports whether a server has refused the connection because it does not use TLS.
-func requiresTLS(message string) bool { return strings.Contains(message, "this port requires TLS") }
+func requiresTLS(message string) bool { return strings.Contains(message, network.TLSRequiredText) }
 
 // answered reports whether a node refused the request for now. The cluster is running, and a retry is safe.
 func answered(err error) bool {
 	failed, ok := errors.AsType[*client.Error](err)
 	return ok && failed.Is(client.ErrUnavailable) && failed.Message != "" &&
-		!strings.HasPrefix(failed.Message, "not connected")
+		!strings.HasPrefix(failed.Message, wire.NotConnectedText)
 }
 
 // statusCode returns the exit code for an error of the server or the client. The first match counts.
@@ -241,7 +242,7 @@ func hint(err error, code int) string {
 	}
 	switch code {
 	case exitUnreachable:
-		if deepest(err) == "the server closed the connection" { // before its first reply
+		if errors.Is(err, resp.ErrClosedByServer) { // before its first reply
 			return "a server with TLS needs --tls or --tls-ca"
 		}
 		if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

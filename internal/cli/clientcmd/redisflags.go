@@ -70,7 +70,7 @@ func (c *connection) applyURL(flags *pflag.FlagSet) error {
 	}
 	o, err := client.ParseURL(c.url)
 	if err != nil {
-		return usagef("--url: %s", strings.TrimPrefix(err.Error(), "vegadb: invalid URL: "))
+		return usagef("--url: %s", cmp.Or(errors.Unwrap(err), err))
 	}
 	for name, value := range map[string]string{"addr": strings.Join(o.Addresses, ","), "user": o.Username} {
 		if value != "" && !flags.Changed(name) {
@@ -174,7 +174,8 @@ func forCobra(root *cobra.Command, args []string) ([]string, error) {
 	flags.SetInterspersed(false)
 	args = slices.Clone(args)
 	if err := flags.ParseAll(args, func(*pflag.Flag, string) error { return nil }); err != nil {
-		if at := slices.Index(args, "--scan"); at >= 0 && strings.HasSuffix(err.Error(), " --scan") {
+		unknown, ok := errors.AsType[*pflag.NotExistError](err)
+		if at := slices.Index(args, "--scan"); at >= 0 && ok && unknown.GetSpecifiedName() == "scan" {
 			return slices.Concat([]string{"scan", "--keys-only"}, args[:at], args[at+1:]), nil
 		}
 		return args, nil // cobra reports it

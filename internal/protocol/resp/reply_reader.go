@@ -13,6 +13,9 @@ import (
 // ErrTooLarge means that replies exceed the budget of a [ReplyReader].
 var ErrTooLarge = errors.New("the reply is too large")
 
+// ErrClosedByServer is returned when the server closes the connection before it sends the next reply.
+var ErrClosedByServer = errors.New("the server closed the connection")
+
 // elementBytes is what a reply counts against the budget beside its text, because an array of many
 // empty elements needs memory too.
 const elementBytes = 32
@@ -53,7 +56,7 @@ func (rr *ReplyReader) Read(out *Reply) error {
 func (rr *ReplyReader) read(out *Reply, raw []byte) ([]byte, error) {
 	line, err := rr.readLine()
 	if err == io.EOF {
-		err = errors.New("the server closed the connection")
+		err = ErrClosedByServer
 	}
 	if err != nil {
 		return nil, err

@@ -3,12 +3,14 @@ package netloop
 import (
 	"crypto/tls"
 	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/base/network"
 )
 
 // tlsRequired is sent, unencrypted, to a client that speaks to a TLS port without TLS. Its protocol
 // is unknown, so it gets a RESP error, which people can read too. The Go client and vega-client
 // know how the text starts.
-const tlsRequired = "-ERR this port requires TLS: enable TLS in the client\r\n"
+const tlsRequired = "-ERR " + network.TLSRequiredText + ": enable TLS in the client\r\n"
 
 // tlsFirstByte is the content type of a handshake record, with which every TLS connection begins (RFC 8446,
 // 5.1). Neither a RESP command nor the native protocol begins with this byte.

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -23,7 +24,7 @@ var ErrCorrupt = snapshot.ErrCorrupt
 // ReadCluster adds all entries of a running node or cluster. It needs the permissions for a backup.
 func (s *Sample) ReadCluster(ctx context.Context, db *client.Client) error {
 	err := backup.ScanParts(ctx, db, s.sink(ctx))
-	if errors.Is(err, client.ErrUnsupported) && strings.Contains(err.Error(), "in-memory node") {
+	if errors.Is(err, client.ErrUnsupported) && strings.Contains(err.Error(), wire.InMemoryNodeText) {
 		// The user may take a backup, but the node has no disk for one of this size.
 		s.reset()
 		return s.scanKeys(ctx, db)

@@ -18,7 +18,7 @@ const (
 // ErrTooLargeForMemory is the error of a partition above that limit, or of one for which the container has no room.
 // It is shared, so never change it.
 var ErrTooLargeForMemory = wire.NewError(wire.Unsupported,
-	"this in-memory node cannot copy such a large partition: use vega-client dump")
+	wire.InMemoryNodeText+" cannot copy such a large partition: use vega-client dump")
 
 // writeInMemory is Disk.OpenForBackup for a node without a disk.
 func (m *Manager) writeInMemory(
