@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -90,14 +91,14 @@ func (e *explanation) Error() string { return e.Message }
 const loginHint = "set --user, and supply the password in VEGA_PASSWORD or with --password-file"
 
 // requiresTLS reports whether message is a server's rejection of a connection that did not use TLS.
-func requiresTLS(message string) bool { return strings.Contains(message, "this port requires TLS") }
+func requiresTLS(message string) bool { return strings.Contains(message, network.TLSRequiredText) }
 
 // temporarilyRejected reports whether a node was reached but could not serve the request at the
 // moment. In that case, the cluster is running and it is safe to retry.
 func answered(err error) bool {
 	failed, ok := errors.AsType[*client.Error](err)
 	return ok && failed.Is(client.ErrUnavailable) && failed.Message != "" &&
-		!strings.HasPrefix(failed.Message, "not connected")
+		!strings.HasPrefix(failed.Message, wire.NotConnectedText)
 }
 
 // statusCode returns the exit code for an error from the server or the Go client. If err matches
@@ -249,7 +250,7 @@ func hint(err error, code int) string {
 	}
 	switch code {
 	case exitUnreachable:
-		if deepest(err) == "the server closed the connection" { // closed before the first reply
+		if errors.Is(err, resp.ErrClosedByServer) { // closed before the first reply
 			return "if the server uses TLS, add --tls or --tls-ca"
 		}
 		if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

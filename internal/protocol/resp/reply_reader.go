@@ -13,6 +13,9 @@ import (
 // ErrTooLarge means that the replies exceed a [ReplyReader]'s budget.
 var ErrTooLarge = errors.New("the reply is too large")
 
+// ErrClosedByServer is returned when the server closes the connection before sending the next reply.
+var ErrClosedByServer = errors.New("the server closed the connection")
+
 // elementBytes is the overhead that each reply is charged in addition to its text, because an array
 // of many empty elements uses memory too.
 const elementBytes = 32
@@ -54,7 +57,7 @@ func (rr *ReplyReader) Read(out *Reply) error {
 func (rr *ReplyReader) read(out *Reply, raw []byte) ([]byte, error) {
 	line, err := rr.readLine()
 	if err == io.EOF {
-		err = errors.New("the server closed the connection")
+		err = ErrClosedByServer
 	}
 	if err != nil {
 		return nil, err

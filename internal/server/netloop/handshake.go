@@ -3,12 +3,14 @@ package netloop
 import (
 	"crypto/tls"
 	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/base/network"
 )
 
 // tlsRequired is sent in plaintext to a client that connects to a TLS port without using TLS. The
 // client's protocol is unknown, so the message is a RESP error, which is also readable by humans.
 // The Go client and vega-client match the beginning of this text.
-const tlsRequired = "-ERR this port requires TLS: enable TLS in the client\r\n"
+const tlsRequired = "-ERR " + network.TLSRequiredText + ": enable TLS in the client\r\n"
 
 // tlsFirstByte is the first byte of every TLS connection, the content type of a handshake record
 // (RFC 8446, 5.1). Neither RESP nor the native protocol starts with this byte.

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -24,7 +25,7 @@ var ErrCorrupt = snapshot.ErrCorrupt
 // take a backup.
 func (s *Sample) ReadCluster(ctx context.Context, db *client.Client) error {
 	err := backup.ScanParts(ctx, db, s.sink(ctx))
-	if errors.Is(err, client.ErrUnsupported) && strings.Contains(err.Error(), "in-memory node") {
+	if errors.Is(err, client.ErrUnsupported) && strings.Contains(err.Error(), wire.InMemoryNodeText) {
 		// The user is allowed to take a backup, but an in-memory node has no disk on which to stage
 		// one this large. Scan the keys instead.
 		s.reset()

@@ -19,7 +19,7 @@ const (
 // backupMemory or would not fit in the container's free memory. The error value is shared and must
 // not be modified.
 var ErrTooLargeForMemory = wire.NewError(wire.Unsupported,
-	"this in-memory node cannot copy such a large partition: use vega-client dump")
+	wire.InMemoryNodeText+" cannot copy such a large partition: use vega-client dump")
 
 // writeInMemory is the equivalent of Disk.OpenForBackup for a node without a disk.
 func (m *Manager) writeInMemory(
