@@ -263,7 +263,7 @@ func (c *DevCluster) converged(ctx context.Context) error {
 				return fmt.Errorf("the node at %s has not yet discovered the node at %s", node.Addr(), addr)
 			}
 		}
-		if health := status.Judge(st); health.Verdict == status.Unavailable {
+		if health := status.Evaluate(st); health.Verdict == status.Unavailable {
 			return errors.New(health.Line())
 		}
 		if err := status.Converged(st); err != nil && !slices.Contains(nodes, nil) {

@@ -23,7 +23,7 @@ import (
 // clock, network and disk, so that they can run as part of a plain "go test ./...". The integration
 // tests cover the same scenarios with real processes.
 
-func TestNode_RecoversItsDataAfterAPowerCut(t *testing.T) {
+func TestNode_RecoversItsDataAfterAPowerFailure(t *testing.T) {
 	onNetwork(t, func(t *testing.T, network *simnet.Network) {
 		m := newMachine(network, 1)
 		m.start(t)

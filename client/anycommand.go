@@ -40,8 +40,8 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 		return nil, err
 	}
 	name := strings.ToLower(command)
-	if places := keyPlaces(name, words); c.canSendNatively(name, places) {
-		return c.doNatively(ctx, name, words, places, opts)
+	if positions := keyPositions(name, words); c.canSendNatively(name, positions) {
+		return c.doNatively(ctx, name, words, positions, opts)
 	}
 	if instead, ok := connectionCommands[name]; ok {
 		return nil, invalidArgument(command, "", "not supported because the client's connections "+
@@ -135,7 +135,7 @@ func wordOf(arg any) (word string, ok bool) {
 }
 
 // keyPositions returns the indexes of the command's keys in words, or nil if they are not known.
-func keyPlaces(name string, words []string) (places []int) {
+func keyPositions(name string, words []string) (positions []int) {
 	shape := knownCommands[name]
 	if slices.Contains(scriptCommands, name) && len(words) > 2 {
 		n, _ := strconv.ParseUint(words[2], 10, 20) // the server will report an invalid number
@@ -145,50 +145,50 @@ func keyPlaces(name string, words []string) (places []int) {
 		shape.last += len(words)
 	}
 	for i := shape.first; i > 0 && i <= shape.last && i < len(words); i += shape.step {
-		places = append(places, i)
+		positions = append(positions, i)
 	}
-	return places
+	return positions
 }
 
 // canSendNatively reports whether a command can be sent over the native protocol, which requires
 // the client to know where its keys are.
-func (c *Client) canSendNatively(name string, places []int) bool {
+func (c *Client) canSendNatively(name string, positions []int) bool {
 	// The server infers a script's database from the prefix of its keys, so a script without keys
 	// can be sent natively only in database 0.
-	return len(places) > 0 || (slices.Contains(scriptCommands, name) && c.prefix == "")
+	return len(positions) > 0 || (slices.Contains(scriptCommands, name) && c.prefix == "")
 }
 
 // describe records the command's script and keys in cl, so that the call can be routed to the right
 // node.
-func (c *Client) describe(cl *call, name string, words []string, places []int) {
+func (c *Client) describe(cl *call, name string, words []string, positions []int) {
 	if len(words) > 1 && slices.Contains(scriptCommands, name) {
-		c.noteScript(cl, viewOf(words[1]))
+		c.routeScript(cl, viewOf(words[1]))
 	}
-	if len(places) < 2 {
+	if len(positions) < 2 {
 		return
 	}
-	keys := make([]string, len(places))
-	for i, place := range places {
-		keys[i] = words[place]
+	keys := make([]string, len(positions))
+	for i, pos := range positions {
+		keys[i] = words[pos]
 	}
-	c.noteKeys(cl, keys)
+	c.routeByKeys(cl, keys)
 }
 
 // doNatively executes a command as a COMMAND request in the native protocol, with the usual routing
 // and retries. The positions argument holds the indexes of the command's keys in words.
 func (c *Client) doNatively(
-	ctx context.Context, name string, words []string, places []int, opts []Option,
+	ctx context.Context, name string, words []string, positions []int, opts []Option,
 ) (any, error) {
 	cl := c.begin(wire.OpCommand, "")
 	defer c.release(cl)
-	for _, place := range places {
-		words[place] = c.stored(words[place])
+	for _, pos := range positions {
+		words[pos] = c.stored(words[pos])
 	}
-	if len(places) > 0 {
-		cl.key = words[places[0]]
+	if len(positions) > 0 {
+		cl.key = words[positions[0]]
 	}
 	cl.setCommandFor(3, words)
-	if len(places) == 0 {
+	if len(positions) == 0 {
 		cl.tag = nil
 	} else if cl.tag == nil {
 		// A nil tag means that there is no key, but the empty key belongs to a partition like any
@@ -214,7 +214,7 @@ func (c *Client) doNatively(
 	if isReadOnlyScript { // only leaders run scripts, so weaker levels do not apply
 		cl.req.Consistency = min(cl.req.Consistency, wire.Lease)
 	}
-	c.describe(cl, name, words, places)
+	c.describe(cl, name, words, positions)
 	if err := c.do(ctx, cl); err != nil {
 		return nil, err
 	}
@@ -252,7 +252,7 @@ func (c *Client) doInRESP(ctx context.Context, name string, words []string) (rep
 func (c *Client) exchange(ctx context.Context, name string, words []string) (reply any, node string, err error) {
 	ctx, cancel := c.withTimeout(ctx)
 	defer cancel()
-	rc, err := c.takeRedisConn(ctx)
+	rc, err := c.getRedisConn(ctx)
 	if err != nil {
 		return nil, "", err
 	}
@@ -268,7 +268,7 @@ func (c *Client) exchange(ctx context.Context, name string, words []string) (rep
 	if name == "client" || name == "vega" { // some subcommands change the connection's state
 		rc.close()
 	} else {
-		c.keepRedisConn(rc)
+		c.putRedisConn(rc)
 	}
 	reply, _ = goValue(raw)
 	if failed, ok := reply.(*Error); ok {

@@ -29,7 +29,7 @@ var update = flag.Bool("update", false, "regenerate knowncommands.go")
 
 // The client's table of commands, knowncommands.go, is generated from the server's command table.
 // This test checks that the file is up to date, and regenerates it when run with -update.
-func TestKnownCommands_AreThoseOfTheServer(t *testing.T) {
+func TestKnownCommands_MatchTheServer(t *testing.T) {
 	const shape = "{first: %d, last: %d, step: %d, reads: %v}"
 	names := map[string][]string{}
 	for _, s := range types.Table().All() {
@@ -115,7 +115,7 @@ func executesCommands(t *testing.T, address string, database int) {
 	if info, err := c.Do(t.Context(), "INFO", "server"); err != nil || !strings.HasPrefix(info.(string), "# Server") {
 		t.Errorf("Do(INFO server) = %q, %v, want the Server section", info, err)
 	}
-	for _, refused := range []struct {
+	for _, rejected := range []struct {
 		want    error
 		command string
 		args    []any
@@ -128,13 +128,13 @@ func executesCommands(t *testing.T, address string, database int) {
 		{ErrInvalidArgument, "EXPIRE", []any{"user", time.Second}},
 		{ErrInvalidArgument, "DBSIZE", []any{WithConsistency(Lease)}},
 	} {
-		if _, err := c.Do(t.Context(), refused.command, refused.args...); !errors.Is(err, refused.want) {
-			t.Errorf("Do(%s) returned error %v, want %v", refused.command, err, refused.want)
+		if _, err := c.Do(t.Context(), rejected.command, rejected.args...); !errors.Is(err, rejected.want) {
+			t.Errorf("Do(%s) returned error %v, want %v", rejected.command, err, rejected.want)
 		}
 	}
 }
 
-func TestDo_UnansweredWriteHasAnUnknownOutcome(t *testing.T) {
+func TestDo_WriteWithoutAReplyHasAnUnknownOutcome(t *testing.T) {
 	c := openDatabase(t, vegadbtest.Start(t).Addr(), 0)
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
@@ -147,7 +147,7 @@ func TestDo_UnansweredWriteHasAnUnknownOutcome(t *testing.T) {
 	wantErr(t, err, ErrUnknownOutcome)
 }
 
-func TestDo_SendsNoWriteOnAnIdleConnectionThatIsBroken(t *testing.T) {
+func TestDo_DoesNotWriteOnABrokenIdleConnection(t *testing.T) {
 	var newest atomic.Value
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		nc, err := new(net.Dialer).DialContext(ctx, network, address)

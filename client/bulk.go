@@ -22,7 +22,7 @@ type bulkNotice struct {
 
 // recordBulkJob checks whether cl is a PING whose reply reports a bulk job, and records the report
 // if so.
-func (c *Client) noteBulkJob(cl *call) {
+func (c *Client) recordBulkJob(cl *call) {
 	if cl.req.Op == wire.OpPing && cl.repliedWith(wire.OK) && cl.retryAfter() > 0 {
 		c.sweeper.bulk.Store(&bulkNotice{at: time.Now(), wait: cl.retryAfter()})
 	}

@@ -87,7 +87,7 @@ func TestTimeout_OfASentWriteIsAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-func TestContext_ThatHasEndedSendsNothing(t *testing.T) {
+func TestContext_NothingIsSentIfAlreadyDone(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -107,7 +107,7 @@ func TestContext_ThatHasEndedSendsNothing(t *testing.T) {
 	})
 }
 
-func TestCancel_EndsACallWhoseReplyIsOutstanding(t *testing.T) {
+func TestCancel_AbortsACallWhoseReplyIsOutstanding(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, op := range []wire.Op{wire.OpGet, wire.OpPut} {
 			answer := swallow(s, op)
@@ -181,7 +181,7 @@ func TestCancel_LateReplyNeverReachesALaterCall(t *testing.T) {
 	})
 }
 
-func TestCancel_EndsACallThatWaitsForTheWindow(t *testing.T) {
+func TestCancel_AbortsACallThatWaitsForTheWindow(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		answer := swallow(s, wire.OpPut)
 		var wg sync.WaitGroup
@@ -332,7 +332,7 @@ func TestBusy_UntilTheDeadlineIsErrBusy(t *testing.T) {
 	}, func(o *Options) { o.Timeout = 2 * time.Second })
 }
 
-func TestRetry_VerdictsAreNotRetried(t *testing.T) {
+func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, status := range []wire.Status{wire.MemoryLimit, wire.NoSpace, wire.Internal, wire.PermissionDenied, wire.Timeout, wire.UnknownOutcome} {
 			s.requests.Store(0)
@@ -381,7 +381,7 @@ func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 	}, func(o *Options) { o.Timeout = time.Hour })
 }
 
-func TestIdleClient_IsQuiet(t *testing.T) {
+func TestIdleClient_SleepsAndKeepsItsConnection(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		must(t, c.Ping(context.Background()))
 		time.Sleep(time.Hour)

@@ -85,9 +85,9 @@ func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (
 	}
 	// Only the leader is guaranteed to know the partition's timeline history, which is also needed
 	// to distinguish a fork from a gap. Fetch it if the page does not include it.
-	if len(page.Lineage) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
+	if len(page.Timelines) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
 		ends, failure := h.EndsOf(ctx, []int{partition})
-		page.Lineage = ends[0].Lineage
+		page.Timelines = ends[0].Timelines
 		err = cmp.Or(failure, err)
 	}
 	return page, err
@@ -254,7 +254,7 @@ func (p *remotePage) ReadAt(b []byte, offset int64) (n int, err error) {
 func (h *historyReader) fetchPiece(
 	ctx context.Context, flags uint8, body wire.HistoryBody,
 ) (piece wire.HistoryPiece, err error) {
-	reply, err := h.ask(ctx, flags, body)
+	reply, err := h.query(ctx, flags, body)
 	if err != nil {
 		return piece, err
 	}
@@ -289,16 +289,16 @@ func (h *historyReader) fetch(ctx context.Context, flags uint8, body wire.Histor
 // If the leader no longer has the records, query tries all other nodes, because an older replica or
 // a replica that has been removed may still have them. It reports a gap once every node has replied
 // without them, the gap is already known, or gapWait has passed.
-func (h *historyReader) ask(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
+func (h *historyReader) query(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
 	var missingSince time.Time
 	for {
-		reply, err := h.askLeader(ctx, flags, body)
-		refusal, _ := errors.AsType[*Error](err)
+		reply, err := h.queryLeader(ctx, flags, body)
+		rejection, _ := errors.AsType[*Error](err)
 		switch {
 		case errors.Is(err, ErrCompacted):
 			unfiltered := body
 			unfiltered.Search = "" // the only node with the records may not support searching
-			reply, allAnswered := h.askAll(ctx, flags, unfiltered)
+			reply, allAnswered := h.queryAll(ctx, flags, unfiltered)
 			if reply != nil {
 				return reply, nil
 			}
@@ -307,8 +307,8 @@ func (h *historyReader) ask(ctx context.Context, flags uint8, body wire.HistoryB
 			}
 			known := h.KnownGap != nil && h.KnownGap(int(body.Partition), body.After)
 			if allAnswered || known || time.Since(missingSince) > gapWait {
-				refusal.Cause = &changelog.GapError{Partition: int(body.Partition), After: body.After}
-				return nil, refusal
+				rejection.Cause = &changelog.GapError{Partition: int(body.Partition), After: body.After}
+				return nil, rejection
 			}
 		case !isTransient(err):
 			return reply, err
@@ -321,7 +321,7 @@ func (h *historyReader) ask(ctx context.Context, flags uint8, body wire.HistoryB
 
 func (h *historyReader) timeout() time.Duration { return max(h.c.opts.Timeout, watchTimeout) }
 
-func (h *historyReader) askLeader(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
+func (h *historyReader) queryLeader(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(h.WaitMs)*time.Millisecond+h.timeout())
 	defer cancel()
 	h.c.searchPartition(ctx, int(body.Partition)) // the partition may have just been split off
@@ -338,7 +338,7 @@ func (h *historyReader) askLeader(ctx context.Context, flags uint8, body wire.Hi
 
 // queryAll sends a HISTORY request to all nodes and returns the reply of one that has the records,
 // or nil if none does. It also reports whether every node gave a definitive reply.
-func (h *historyReader) askAll(
+func (h *historyReader) queryAll(
 	ctx context.Context, flags uint8, body wire.HistoryBody,
 ) (reply []byte, allAnswered bool) {
 	c := h.c

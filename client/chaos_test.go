@@ -26,7 +26,7 @@ const (
 	faultNoHints       // toggles leader hints and topology pushes
 	faultStaleTopology // a lagging node pushes an old topology
 	faultLostReplies   // writes are executed, but their replies are lost or replaced by UnknownOutcome
-	faultRefusals
+	faultRejections
 	faultKinds
 )
 
@@ -101,7 +101,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 					fs.out = wire.AppendErrorReply(nil, r.ID, wire.UnknownOutcome, 0, "")
 				}
 			})
-		case faultRefusals:
+		case faultRejections:
 			var left atomic.Int32
 			left.Store(int32(rng.IntN(20)))
 			status := []wire.Status{wire.Busy, wire.Unavailable, wire.ShuttingDown, wire.NotLeader}[rng.IntN(4)]
@@ -120,7 +120,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 // be applied exactly once, an increment with an unknown outcome must be applied at most once, and
 // all reads must be consistent with that. In addition, the fake cluster validates the client's
 // sequence numbers and acknowledgments.
-func TestChaos_IncrementsTakeEffectOnceWhateverHappens(t *testing.T) {
+func TestChaos_IncrementsTakeEffectOnceUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -244,7 +244,7 @@ func isExpectedUnderFaults(err error) bool {
 	return slices.ContainsFunc(expected, func(target error) bool { return errors.Is(err, target) })
 }
 
-func TestChaos_UnknownIncrementsStayRareWithSessions(t *testing.T) {
+func TestChaos_SessionsMaskBrokenConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fc := newFakeCluster(t, 3, 6)
 		c := fc.open(t)

@@ -133,7 +133,7 @@ func TestGetInto_UsesTheCallersMemory(t *testing.T) {
 	})
 }
 
-func TestPut_HonoursItsConditions(t *testing.T) {
+func TestPut_HonorsItsConditions(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		_, err := c.Put(ctx, "k", nil, IfPresent())
@@ -269,7 +269,7 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 	})
 }
 
-func TestOptions_ThatDoNotApplyAreRefused(t *testing.T) {
+func TestOptions_UnsupportedOptionsAreRejected(t *testing.T) {
 	c := open(t, newFakeServer(t))
 	ctx := context.Background()
 	_, err := c.Get(ctx, "k", WithTTL(time.Second))
@@ -328,7 +328,7 @@ func TestOptions_HeaderOptionsReachTheServer(t *testing.T) {
 	}
 }
 
-func TestBatch_AnswersEachItem(t *testing.T) {
+func TestBatch_ReturnsAResultForEachItem(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		var b Batch
@@ -421,7 +421,7 @@ func TestScan_FindsTheKeys(t *testing.T) {
 	})
 }
 
-func TestServerCalls_AreAnswered(t *testing.T) {
+func TestServerCalls_ReturnTheServersReplies(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s)
 	ctx := context.Background()
@@ -448,7 +448,7 @@ func TestServerCalls_AreAnswered(t *testing.T) {
 	}
 }
 
-func TestValidation_WhatTheServerWouldRefuseIsNotSent(t *testing.T) {
+func TestValidation_OversizedRequestsAreNotSent(t *testing.T) {
 	s := newFakeServer(t)
 	s.hello = func(wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 1, Limits: wire.Limits{MaxFrame: 4096, MaxKey: 10, MaxValue: 100, MaxBatch: 3, MaxScan: 10}}
@@ -491,7 +491,7 @@ func TestError_TextHasOperationNodeAndCause(t *testing.T) {
 	}
 }
 
-func TestError_EveryStatusHasAnErrorToTestFor(t *testing.T) {
+func TestError_EveryStatusMatchesOneSentinel(t *testing.T) {
 	sentinels := []error{ErrNotFound, ErrAlreadyExists, ErrConditionFailed, ErrVersionMismatch, ErrInvalidArgument, ErrWrongType,
 		ErrNotInteger, ErrOverflow, ErrTooLarge, ErrUnsupported, ErrUnauthenticated, ErrPermission, ErrBusy, ErrMemoryLimit, ErrNoSpace,
 		ErrReadOnly, ErrNoReplicas, ErrTimeout, ErrUnknownOutcome, ErrUnavailable, ErrCorrupt, ErrCompacted,

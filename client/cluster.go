@@ -81,13 +81,13 @@ func (c *Client) Flush(ctx context.Context, opts ...Option) error {
 // Stats returns the statistics of one node, encoded as JSON. Use [WithNode] to select the node; by
 // default, any node may reply.
 func (c *Client) Stats(ctx context.Context, opts ...Option) (json.RawMessage, error) {
-	return c.askNode(ctx, wire.OpStats, nil, opts)
+	return c.doOnNode(ctx, wire.OpStats, nil, opts)
 }
 
 // Ping checks that a node is responding. Use [WithNode] to select the node; by default, any node
 // may reply.
 func (c *Client) Ping(ctx context.Context, opts ...Option) error {
-	_, err := c.askNode(ctx, wire.OpPing, nil, opts)
+	_, err := c.doOnNode(ctx, wire.OpPing, nil, opts)
 	return err
 }
 
@@ -285,8 +285,8 @@ func (c *Client) onLeadersOnce(
 			continue
 		}
 		cl := calls[i]
-		repeatable := cl.singleAttempt && !cl.outcomeUnknown() && c.mayTryAgain(cl)
-		return repeatable && ctx.Err() == nil, err
+		retriable := cl.singleAttempt && !cl.outcomeUnknown() && c.mayTryAgain(cl)
+		return retriable && ctx.Err() == nil, err
 	}
 	// A node counts only the partitions listed in the request, so a newly split partition could
 	// have been missed. See newpartitions.go.

@@ -15,7 +15,7 @@ import (
 // Node 1 dies, and its partitions fail over one second later. Writes to the other partitions must
 // not be delayed, and writes to its partitions must complete soon after the failover, with or
 // without topology pushes.
-func TestFailover_DeadNodeStallsOnlyItsPartitionsAndOnlyUntilANewLeaderIsKnown(t *testing.T) {
+func TestFailover_DeadNodeStallsOnlyItsOwnPartitions(t *testing.T) {
 	for _, pushing := range []bool{true, false} {
 		clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 			fc.pushing = pushing

@@ -71,7 +71,7 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 	})
 }
 
-func TestSeeds_AreDialledAgainWhenNoMemberIsReachable(t *testing.T) {
+func TestSeeds_AreRedialedWhenNoMemberIsReachable(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.setMembers(2, 1, 2)
 		fc.lead(1, 0, 1, 2)
@@ -134,8 +134,8 @@ func TestTopology_SingleServerBecomesACluster(t *testing.T) {
 	})
 }
 
-func TestAddressMap_LeadsThroughForwardedPorts(t *testing.T) {
-	dialled := map[string]int{}
+func TestAddressMap_DialsTheMappedAddresses(t *testing.T) {
+	dialed := map[string]int{}
 	var mu sync.Mutex
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		for p := range 3 {
@@ -148,8 +148,8 @@ func TestAddressMap_LeadsThroughForwardedPorts(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if dialled["forwarded-1:9"] != 1 || dialled["forwarded-2:9"] != 1 || dialled[fakeAddress(1)] != 0 {
-			t.Errorf("the client dialed %v, want each mapped address once and no advertised address", dialled)
+		if dialed["forwarded-1:9"] != 1 || dialed["forwarded-2:9"] != 1 || dialed[fakeAddress(1)] != 0 {
+			t.Errorf("the client dialed %v, want each mapped address once and no advertised address", dialed)
 		}
 	}, func(o *Options) {
 		dial := o.Dial
@@ -161,14 +161,14 @@ func TestAddressMap_LeadsThroughForwardedPorts(t *testing.T) {
 		}
 		o.Dial = dialer(func(a string) string {
 			mu.Lock()
-			dialled[a]++
+			dialed[a]++
 			mu.Unlock()
 			return strings.Replace(strings.Replace(a, "forwarded", "node", 1), ":9", ":1", 1)
 		}, dial)
 	})
 }
 
-func TestWatchTopology_YieldsEveryLastState(t *testing.T) {
+func TestWatchTopology_YieldsEachLeaderChange(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx, cancel := context.WithCancel(context.Background())
 		var leaders []int
@@ -202,7 +202,7 @@ func TestWatchTopology_YieldsEveryLastState(t *testing.T) {
 	})
 }
 
-func TestCountAndFlush_AskAllLeaders(t *testing.T) {
+func TestCountAndFlush_CoverAllPartitions(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		for i := range 100 {
@@ -255,7 +255,7 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 // The connection breaks during a FLUSH, and the server may come back with different features. The
 // client may retry only if the server supports sessions for FLUSH both before and after
 // reconnecting.
-func TestFlush_IsRepeatedOnlyIfBothServersKnowItsSession(t *testing.T) {
+func TestFlush_IsRetriedOnlyIfBothServersSupportSessions(t *testing.T) {
 	const older = wire.FeaturePush | wire.FeatureSessions
 	const newer = older | wire.FeatureFlushSessions
 	for _, test := range []struct {
@@ -294,7 +294,7 @@ func TestFlush_IsRepeatedOnlyIfBothServersKnowItsSession(t *testing.T) {
 	}
 }
 
-func TestWithNode_AsksThatNode(t *testing.T) {
+func TestWithNode_SelectsTheNode(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		at := -1

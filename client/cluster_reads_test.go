@@ -54,7 +54,7 @@ func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 	}, func(o *Options) { o.Zone = "b" })
 }
 
-func TestRelaxedReads_ReplicaThatRefusesARelaxedReadSendsItToTheLeader(t *testing.T) {
+func TestRelaxedReads_FallBackToTheLeaderWhenRejected(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(0)
 		_, err := c.Put(context.Background(), key, nil)
@@ -108,7 +108,7 @@ func TestRelaxedReads_RedirectToADeadLeaderDoesNotOverrideTheTopology(t *testing
 	})
 }
 
-func TestRelaxedReads_HungReplicaLosesItsRelaxedReads(t *testing.T) {
+func TestRelaxedReads_MoveAwayFromAHungReplica(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.hang(1)
 		fc.hang(2)
@@ -129,7 +129,7 @@ func TestRelaxedReads_HungReplicaLosesItsRelaxedReads(t *testing.T) {
 	})
 }
 
-func TestSessionReads_AskForWhatTheClientHasSeen(t *testing.T) {
+func TestSessionReads_SendTheHighestIndexSeen(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		var asked []uint64

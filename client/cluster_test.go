@@ -35,7 +35,7 @@ func TestRouting_EachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 			_, err = c.DoKey(ctx, []byte(key), [][]byte{[]byte("SET"), []byte(key), nil}, false, 2)
 			must(t, err)
 		}
-		if n := fc.refusals(); n != 0 {
+		if n := fc.rejections(); n != 0 {
 			t.Errorf("%d requests went to a node that is not the leader, want 0", n)
 		}
 		for _, line := range fc.executed() {
@@ -73,22 +73,22 @@ func TestRouting_RedirectIsFollowedImmediately(t *testing.T) {
 		began := time.Now()
 		_, err := c.Put(context.Background(), fc.keyIn(0), nil)
 		must(t, err)
-		if time.Since(began) != 0 || fc.refusals() != 1 {
+		if time.Since(began) != 0 || fc.rejections() != 1 {
 			t.Errorf("Put() took %v with %d redirects, want no delay and 1 redirect",
-				time.Since(began), fc.refusals())
+				time.Since(began), fc.rejections())
 		}
 		time.Sleep(2 * retry.RefreshPauses.Last)
 		// The redirect triggered a refresh of the whole topology, so the other partition needs no
 		// redirect.
 		_, err = c.Put(context.Background(), fc.keyIn(3), nil)
 		must(t, err)
-		if n := fc.refusals(); n != 1 {
+		if n := fc.rejections(); n != 1 {
 			t.Errorf("got %d redirects in total, want 1", n)
 		}
 	})
 }
 
-func TestRouting_PushedTopologyNeedsNoRefusal(t *testing.T) {
+func TestRouting_PushedTopologyAvoidsRedirects(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.lead(2, 0, 1, 2, 3, 4, 5)
 		synctest.Wait()
@@ -96,13 +96,13 @@ func TestRouting_PushedTopologyNeedsNoRefusal(t *testing.T) {
 			_, err := c.Put(context.Background(), fc.keyIn(p), nil)
 			must(t, err)
 		}
-		if n := fc.refusals(); n != 0 {
+		if n := fc.rejections(); n != 0 {
 			t.Errorf("got %d redirects after the topology was pushed, want 0", n)
 		}
 	})
 }
 
-func TestRouting_TopologyOfANodeThatIsBehindUndoesNothing(t *testing.T) {
+func TestRouting_StaleTopologyIsIgnored(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.mu.Lock()
 		old := fc.topology()
@@ -132,7 +132,7 @@ func TestRouting_TopologyOfANodeThatIsBehindUndoesNothing(t *testing.T) {
 		synctest.Wait()
 		_, err = c.Put(context.Background(), fc.keyIn(0), nil)
 		must(t, err)
-		if n := fc.refusals(); n != 1 {
+		if n := fc.rejections(); n != 1 {
 			t.Errorf("got %d redirects, want only the one that announced the new leader", n)
 		}
 		older := *before
@@ -179,7 +179,7 @@ func TestRouting_PartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.
 
 // After a split, the client has no valid token for the new partition. Its first session read there
 // must be linearizable, and later reads must carry the token from that reply.
-func TestRouting_SplitPartitionIsFoundWithItsSessions(t *testing.T) {
+func TestRouting_SessionReadsRenewTheirTokenAfterASplit(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		keys := fc.keysIn(0, 50)
@@ -210,7 +210,7 @@ func TestRouting_SplitPartitionIsFoundWithItsSessions(t *testing.T) {
 			t.Errorf("reads of the new partition used the levels %v, want Linearizable once and "+
 				"then SessionReads", asked)
 		}
-		if n := fc.refusals(); n != 0 {
+		if n := fc.rejections(); n != 0 {
 			t.Errorf("%d requests went to a node that is not the leader, want 0", n)
 		}
 	})

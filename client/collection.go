@@ -72,7 +72,7 @@ func runCommand[T any](
 		return value, err
 	}
 	cl.setCommand(args)
-	v.c.noteKeys(cl, args[1:1+keyCount(args)])
+	v.c.routeByKeys(cl, args[1:1+keyCount(args)])
 	if err := v.c.do(ctx, cl); err != nil {
 		return value, err
 	}
@@ -155,7 +155,7 @@ func popOrWait[T any](
 	for {
 		// Options.Timeout must not apply here. The command may have removed an element just before
 		// a long failover, and giving up would lose that element.
-		limit, cancel := context.WithTimeout(ctx, retry.DefaultAges().Repeat)
+		limit, cancel := context.WithTimeout(ctx, retry.DefaultAges().Retry)
 		value, err := runCommand(limit, attempt, opFlags, as, blocking)
 		cancel()
 		if !errors.Is(err, ErrNotFound) {

@@ -72,19 +72,19 @@ func (c *Client) describeRaw(cl *call, args [][]byte) {
 		return
 	}
 	words := resp.Words(args)
-	c.describe(cl, name, words, keyPlaces(name, words))
+	c.describe(cl, name, words, keyPositions(name, words))
 }
 
 // Admin sends an administrative request to a node and returns the reply. Both are encoded as JSON,
 // in the format described under ADMIN in docs/protocol.md. Use [WithNode] to select the node; by
 // default, any node may be used. The user must be an administrator.
 func (c *Client) Admin(ctx context.Context, request []byte, opts ...Option) ([]byte, error) {
-	return c.askNode(ctx, wire.OpAdmin, request, opts)
+	return c.doOnNode(ctx, wire.OpAdmin, request, opts)
 }
 
 // doOnNode sends a request that has no key to the node selected by WithNode, or to any node by
 // default, and returns the reply body.
-func (c *Client) askNode(ctx context.Context, op wire.Op, request []byte, opts []Option) ([]byte, error) {
+func (c *Client) doOnNode(ctx context.Context, op wire.Op, request []byte, opts []Option) ([]byte, error) {
 	cl := c.begin(op, "")
 	defer c.release(cl)
 	if err := c.applyAt(cl, opts, optNode); err != nil {

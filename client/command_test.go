@@ -56,7 +56,7 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 	})
 }
 
-func TestDo_RefusesInvalidCommands(t *testing.T) {
+func TestDo_RejectsInvalidCommands(t *testing.T) {
 	c := open(t, newFakeServer(t))
 	ctx := context.Background()
 	get := [][]byte{[]byte("GET"), []byte("k")}
@@ -70,7 +70,7 @@ func TestDo_RefusesInvalidCommands(t *testing.T) {
 	wantErr(t, err, ErrInvalidArgument)
 }
 
-func TestDo_CommandThatWasLostIsRepeatedOnlyIfItReads(t *testing.T) {
+func TestDo_LostCommandIsRetriedOnlyIfReadOnly(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, readOnly := range []bool{true, false} {
 			lost := false

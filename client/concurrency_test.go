@@ -17,7 +17,7 @@ import (
 
 // A thousand goroutines share two connections, and each must read back exactly the values that it
 // wrote. This test is most useful with -race.
-func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
+func TestConcurrency_EachGoroutineGetsItsOwnReply(t *testing.T) {
 	t.Parallel()
 	s := newFakeServer(t)
 	c := open(t, s, func(o *Options) { o.Connections = 2; o.MaxInFlight = 300 })
@@ -54,7 +54,7 @@ func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
 
 // This test cancels calls at random moments, including just as their replies arrive, while the
 // connections keep breaking. Every call that succeeds must still see its own result.
-func TestConcurrency_CancellingDoesNotAffectOtherCalls(t *testing.T) {
+func TestConcurrency_CancelingDoesNotAffectOtherCalls(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s, func(o *Options) { o.MaxInFlight = 50 })
 	stop := make(chan struct{})
@@ -117,7 +117,7 @@ func TestConcurrency_CancellingDoesNotAffectOtherCalls(t *testing.T) {
 	}
 }
 
-func TestConcurrency_NoSlotIsLost(t *testing.T) {
+func TestConcurrency_NoSlotIsLeaked(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s)
 	var wg sync.WaitGroup

@@ -48,7 +48,7 @@ func (c *Client) redirectToCoordinator(cl *call) {
 
 // routeScript records that cl runs the named script, and directs the call to the coordinator if the
 // script is known to span partitions.
-func (c *Client) noteScript(cl *call, name []byte) {
+func (c *Client) routeScript(cl *call, name []byte) {
 	cl.script = name
 	if c.routes.Load() != nil && c.crossPartitionScripts.Has(name, time.Now().UnixMilli()) {
 		cl.req.OpFlags |= wire.CommandAcross
@@ -57,7 +57,7 @@ func (c *Client) noteScript(cl *call, name []byte) {
 
 // routeByKeys adjusts the routing of cl if its stored keys span several partitions. It must be
 // called after the call's options have been applied.
-func (c *Client) noteKeys(cl *call, keys []string) {
+func (c *Client) routeByKeys(cl *call, keys []string) {
 	r := c.routes.Load()
 	if r == nil || len(keys) < 2 {
 		return

@@ -19,7 +19,7 @@ func (c *Client) stored(key string) string {
 }
 
 // userKey strips the database prefix from a stored key. It is the inverse of stored.
-func (c *Client) shown(stored string) string { return strings.TrimPrefix(stored, c.prefix) }
+func (c *Client) userKey(stored string) string { return strings.TrimPrefix(stored, c.prefix) }
 
 // storedKeys applies stored to each key. It does not modify the caller's slice.
 func (c *Client) storedKeys(keys []string) []string {

@@ -199,7 +199,7 @@ func (cl *call) recordIndex(seen *tokens) {
 		seen.renewed(cl)
 	}
 	if cl.try.Status == wire.OK && cl.partition >= 0 && cl.isBatch() {
-		cl.try.Status = sharedRefusal(cl.dst)
+		cl.try.Status = commonRejection(cl.dst)
 	}
 }
 
@@ -260,7 +260,7 @@ func (c *Client) failure(cl *call, cause error) error {
 func (c *Client) annotate(cl *call, e *Error) error {
 	annotated := *e
 	annotated.Op = cl.opName()
-	annotated.Key = c.shown(cl.errorKey())
+	annotated.Key = c.userKey(cl.errorKey())
 	annotated.Node = cl.node
 	if cl.outcomeUnknown() || annotated.Status.class() == statusUnknownOutcome {
 		annotated.makeUnknown()

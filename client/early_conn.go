@@ -17,7 +17,7 @@ type earlyConn struct {
 
 // roundTrip sends a request and waits for its reply. It ignores any topology that the server
 // pushes, because Client.connected requests the topology again afterward.
-func (c *earlyConn) ask(req *wire.Request) ([]byte, error) {
+func (c *earlyConn) roundTrip(req *wire.Request) ([]byte, error) {
 	if _, err := c.conn.Write(req.Append(nil)); err != nil {
 		return nil, err
 	}

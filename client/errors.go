@@ -165,7 +165,7 @@ func (e *Error) makeUnknown() {
 	e.Status = statusUnknownOutcome
 	e.Message = wire.UnknownText(e.Message)
 	e.RetryAfter = 0
-	if _, refusal := errors.AsType[*Error](e.Cause); refusal {
+	if _, isRejection := errors.AsType[*Error](e.Cause); isRejection {
 		e.Cause = nil
 	}
 }

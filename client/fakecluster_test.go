@@ -43,7 +43,7 @@ type fakeCluster struct {
 	writes   map[fakeWrite][]byte // request sent with each sequence number
 	hung     map[int]chan struct{}
 	down     map[int]bool
-	refused  int      // number of NOT_LEADER replies
+	rejected int      // number of NOT_LEADER replies
 	log      []string // executed requests, formatted as "node op key"
 	slots    *ring.Table
 	before   func(node int, fs *fakeSession, r *wire.Request) bool // see fakeServer.intercept
@@ -351,7 +351,7 @@ func (fc *fakeCluster) execute(node int, fs *fakeSession, r *wire.Request) {
 	}
 	p := fc.partitionOf(r)
 	if p >= 0 && !fc.serves(node, p, r) {
-		fc.refuse(fs, r, p)
+		fc.reject(fs, r, p)
 		return
 	}
 	if r.Flags&wire.FlagSession != 0 && r.Writes() {
@@ -367,8 +367,8 @@ func (fc *fakeCluster) serves(node, p int, r *wire.Request) bool {
 	return fc.leaders[p] == node || (relaxed && slices.Contains(fc.replicas[p], node))
 }
 
-func (fc *fakeCluster) refuse(fs *fakeSession, r *wire.Request, p int) {
-	fc.refused++
+func (fc *fakeCluster) reject(fs *fakeSession, r *wire.Request, p int) {
+	fc.rejected++
 	leader := ""
 	if fc.hints && fc.leaders[p] >= 0 {
 		leader = fakeAddress(fc.leaders[p])
@@ -428,7 +428,7 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 		one := wire.Request{Op: op, OpFlags: flags, Flags: r.Flags &^ wire.FlagReceipt, Consistency: r.Consistency, Body: item}
 		p := fc.partitionOf(&one)
 		if !fc.serves(node, p, &one) {
-			fc.refused++
+			fc.rejected++
 			body = wire.AppendItem(body, wire.NotLeader, 0, nil)
 			return
 		}
@@ -493,7 +493,7 @@ func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 	p := int(b.Cursor >> 48)
 	inner := b.Cursor & (1<<48 - 1)
 	if p >= len(fc.leaders) || !fc.serves(node, p, r) {
-		fc.refuse(fs, r, min(p, len(fc.leaders)-1))
+		fc.reject(fs, r, min(p, len(fc.leaders)-1))
 		return
 	}
 	if inner != 0 && int(inner>>32) != node+1 {
@@ -564,10 +564,10 @@ func (fc *fakeCluster) keysIn(p, n int) (keys []string) {
 func (fc *fakeCluster) keyIn(p int) string { return fc.keysIn(p, 1)[0] }
 
 // rejections returns the number of NOT_LEADER replies sent so far.
-func (fc *fakeCluster) refusals() int {
+func (fc *fakeCluster) rejections() int {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
-	return fc.refused
+	return fc.rejected
 }
 
 // executed returns the log of executed requests and clears it.

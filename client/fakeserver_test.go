@@ -48,7 +48,7 @@ type fakeEntry struct {
 // once no complete request remains in the read buffer.
 type fakeSession struct {
 	server *fakeServer
-	nc     *notedConn
+	nc     *trackedConn
 	late   bool // the session has hung, so the client may have abandoned its requests
 	out    []byte
 	r      wire.Request
@@ -59,12 +59,12 @@ type fakeSession struct {
 }
 
 // trackedConn is a net.Conn that records whether the server side has closed it.
-type notedConn struct {
+type trackedConn struct {
 	net.Conn
 	closed atomic.Bool
 }
 
-func (c *notedConn) Close() error {
+func (c *trackedConn) Close() error {
 	c.closed.Store(true)
 	return c.Conn.Close()
 }
@@ -181,7 +181,7 @@ func (s *fakeServer) adopt(nc net.Conn) bool {
 		nc.Close()
 		return false
 	}
-	session := &fakeSession{server: s, nc: &notedConn{Conn: nc}, lim: wire.DefaultLimits()}
+	session := &fakeSession{server: s, nc: &trackedConn{Conn: nc}, lim: wire.DefaultLimits()}
 	s.conns[session.nc] = session
 	s.accepted.Add(1)
 	s.wg.Add(1)
@@ -237,7 +237,7 @@ func (s *fakeServer) serve(session *fakeSession) {
 	}
 }
 
-var errRefused = fmt.Errorf("refused")
+var errRejected = fmt.Errorf("refused")
 
 func (s *fakeSession) greet(buf []byte) (int, error) {
 	payload, n, err := wire.ParseHello(buf)
@@ -254,7 +254,7 @@ func (s *fakeSession) greet(buf []byte) (int, error) {
 	}
 	s.out = ours.Append(s.out)
 	if ours.Status != wire.OK {
-		return n, errRefused
+		return n, errRejected
 	}
 	return n, nil
 }

@@ -85,7 +85,7 @@ func TestConnection_UnsentWriteIsRetried(t *testing.T) {
 	}, func(o *Options) { o.MaxInFlight = 1 })
 }
 
-func TestConnection_UnreachableServerIsDialledWithBackoff(t *testing.T) {
+func TestConnection_UnreachableServerIsDialedWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		var mu sync.Mutex
@@ -154,7 +154,7 @@ func TestConnection_RejectedLoginOnReconnectFailsImmediately(t *testing.T) {
 	})
 }
 
-func TestConnection_EndsAtGarbageFromTheServer(t *testing.T) {
+func TestConnection_IsClosedOnGarbageFromTheServer(t *testing.T) {
 	frame := func(kind, flags byte, status uint16, id uint32, body ...byte) []byte {
 		r := wire.Response{Kind: kind, Flags: 0, Status: wire.Status(status), ID: id, Body: body}
 		b := r.Append(nil)
@@ -202,7 +202,7 @@ func TestConnection_MalformedReplyToAWriteIsAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-func TestConnection_MalformedBodyIsAProtocolErrorOfThatCallAlone(t *testing.T) {
+func TestConnection_MalformedBodyFailsOnlyItsOwnCall(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			if r.Op == wire.OpPut {
@@ -287,7 +287,7 @@ func TestConnection_CallsTimeOutIfTheServerStopsReading(t *testing.T) {
 	})
 }
 
-func TestClose_EndsCallsThatWait(t *testing.T) {
+func TestClose_AbortsPendingCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		c := open(t, s, func(o *Options) { o.MaxInFlight = 2 })
@@ -324,7 +324,7 @@ func TestClose_EndsCallsThatWait(t *testing.T) {
 	})
 }
 
-func TestClose_EndsCallsThatWaitForAConnection(t *testing.T) {
+func TestClose_AbortsCallsThatWaitForAConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		c := open(t, s)
@@ -337,7 +337,7 @@ func TestClose_EndsCallsThatWaitForAConnection(t *testing.T) {
 	})
 }
 
-func TestClose_EndsAStalledHandshake(t *testing.T) {
+func TestClose_AbortsAStalledHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		var stalled []net.Conn
@@ -367,7 +367,7 @@ func TestClose_EndsAStalledHandshake(t *testing.T) {
 	})
 }
 
-func TestConnection_ReturnsAfterARestartOfTheServer(t *testing.T) {
+func TestConnection_ReconnectsAfterAServerRestart(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s)
 	ctx := context.Background()
@@ -412,7 +412,7 @@ func TestConnection_SecondAddressTakesOver(t *testing.T) {
 }
 
 // A hung node accepts connections but never completes the TLS handshake.
-func TestConnection_ATLSHandshakeWithANodeThatHangsEndsInAnError(t *testing.T) {
+func TestConnection_TLSHandshakeWithAHungNodeFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var silent []net.Conn
 		opts := Options{Addresses: []string{"silent:1"}, TLS: &tls.Config{InsecureSkipVerify: true}, DialTimeout: time.Second}

@@ -93,7 +93,7 @@ func onDisk(dir string) func(*vegadb.Config) {
 // With four partitions, the keys a, b, c and d each belong to a different partition.
 const scriptOnAB = "redis.call('incr',KEYS[1]);redis.call('set',KEYS[1],0,'nx');redis.call('spop',KEYS[2])"
 
-func TestFeed_HasWholeTransactionsAlsoAfterARestart(t *testing.T) {
+func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		node := vegadbtest.Start(t, onDisk(dir))
@@ -136,7 +136,7 @@ func TestFeed_HasWholeTransactionsAlsoAfterARestart(t *testing.T) {
 	})
 }
 
-func TestFeed_HasACollectionThatTheLogHasOnlyAsAReference(t *testing.T) {
+func TestFeed_DeliversACollectionThatIsLoggedByReference(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir())).Addr())
 		u.do("rpush a" + strings.Repeat(" element", 3000))
@@ -157,7 +157,7 @@ func TestFeed_HasACollectionThatTheLogHasOnlyAsAReference(t *testing.T) {
 	})
 }
 
-func TestFeed_HasAValueThatIsLargerThanAReply(t *testing.T) {
+func TestFeed_DeliversAValueLargerThanOneReply(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.MaxValueBytes = 6 << 20 }).Addr())
 		large := strings.Repeat("0123456789", 500_000)
@@ -170,7 +170,7 @@ func TestFeed_HasAValueThatIsLargerThanAReply(t *testing.T) {
 	})
 }
 
-func TestFeed_RefusesWhatItCannotDeliver(t *testing.T) {
+func TestFeed_FailsIfTheChangesAreUnavailable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.Partitions = 1 }).Addr())
 		cluster, _, _ := strings.Cut(u.feed.Position(), "/")

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestForward_SendsTheRequestAsItIs(t *testing.T) {
+func TestForward_SendsTheRequestUnchanged(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var seen atomic.Pointer[wire.Request]
 		s.on(func(_ *fakeSession, r *wire.Request) bool {
@@ -56,7 +56,7 @@ func TestForward_SendsTheRequestAsItIs(t *testing.T) {
 	})
 }
 
-func TestForward_ReturnsRefusalsAsReplies(t *testing.T) {
+func TestForward_ReturnsRejectionsAsReplies(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var reply wire.Response
 		must(t, rawclient.Of(c).Forward(t.Context(), 0, &wire.Request{Op: wire.OpGet, Body: []byte("none")}, &reply))
@@ -107,7 +107,7 @@ func TestOffer_MatchesTheServersHandshake(t *testing.T) {
 
 // The inventory request must be retried, because the restarted node may hold the only base snapshot
 // that an undo needs.
-func TestForwardToAll_AsksAgainForTheInventoryOfANodeThatHasRestarted(t *testing.T) {
+func TestForwardToAll_RetriesTheInventoryOfARestartedNode(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		var restarted atomic.Bool
 		fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {

@@ -24,7 +24,7 @@ func TestEval_WithDeclaredKeysGoesToTheirLeader(t *testing.T) {
 		for p := range 6 {
 			evalWith(t, c, "1", fc.keyIn(p))
 		}
-		if n := fc.refusals(); n != 0 {
+		if n := fc.rejections(); n != 0 {
 			t.Errorf("got %d redirects, want 0", n)
 		}
 	})
@@ -39,7 +39,7 @@ func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
 				t.Errorf("the redirect to partition %d changed the routes, want them unchanged", p)
 			}
 		}
-		if n := fc.refusals(); n != 4 || time.Since(began) > 0 {
+		if n := fc.rejections(); n != 4 || time.Since(began) > 0 {
 			t.Errorf("got %d redirects in %v, want 4 without any delay", n, time.Since(began))
 		}
 	})

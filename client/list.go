@@ -27,8 +27,8 @@ func (l ListReader) Len(ctx context.Context) (int64, error) {
 }
 
 // At returns the element at the given index. It returns [ErrNotFound] if the index is out of range.
-func (l ListReader) At(ctx context.Context, place int64) (string, error) {
-	return read(ctx, l.collection, asText, "LINDEX", l.key, formatInt(place))
+func (l ListReader) At(ctx context.Context, index int64) (string, error) {
+	return read(ctx, l.collection, asText, "LINDEX", l.key, formatInt(index))
 }
 
 // Range returns the elements between the indexes from and to, inclusive. For example, Range(ctx, 0,
@@ -76,8 +76,8 @@ func (l List) PopLeftTo(ctx context.Context, other string, opts ...Option) (stri
 
 // SetAt replaces the element at the given index. It returns [ErrInvalidArgument] if the index is
 // out of range.
-func (l List) SetAt(ctx context.Context, place int64, element string) error {
-	return noResult(write(ctx, l.collection, asNothing, "LSET", l.key, formatInt(place), element))
+func (l List) SetAt(ctx context.Context, index int64, element string) error {
+	return noResult(write(ctx, l.collection, asNothing, "LSET", l.key, formatInt(index), element))
 }
 
 // Remove removes every occurrence of element and returns the number removed.

@@ -97,7 +97,7 @@ func cutClient(t *testing.T, text string) *Client {
 	return c
 }
 
-func TestLostReply_CommittedTransactionDoesNotFailWhenItIsRepeated(t *testing.T) {
+func TestLostReply_RetryOfACommittedTransactionSucceeds(t *testing.T) {
 	Must(t, cutClient(t, "COMMIT").Transact(t.Context(), func(tx *Txn) error {
 		tx.Increment("k", 1) // would fail if it were executed a second time
 		tx.Put("k", []byte("no number"))

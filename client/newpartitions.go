@@ -52,10 +52,10 @@ func (c *Client) learnPartitions(ctx context.Context, cl *call) bool {
 // ends a scan even though more partitions exist, its cursor is rewritten to continue with the next
 // partition.
 func (c *Client) discoverPartitions(ctx context.Context, cl *call, deadline time.Time) error {
-	for repeated := false; !c.learnPartitions(ctx, cl); repeated = true {
+	for retried := false; !c.learnPartitions(ctx, cl); retried = true {
 		cl.try.Outcome = retry.LostSent
 		cl.cause = errNoTopology
-		if repeated {
+		if retried {
 			return c.failure(cl, nil)
 		}
 		if err := c.retryOrFail(ctx, cl, deadline); err != nil {

@@ -15,7 +15,7 @@ func unnoticedSplit(fc *fakeCluster) {
 	fc.split(0, 0)
 }
 
-func TestSplit_VisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
+func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
 	answer := func(fc *fakeCluster, op wire.Op, body func(*wire.Request) []byte) {
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op == op {
@@ -95,7 +95,7 @@ func TestSplit_CountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
 
 // The earlier pages of a scan may have been served by another proxy, and only that proxy may know
 // about the split. This proxy must look for the new partition before it ends the scan.
-func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
+func TestSplit_ProxyContinuesAScanInAnUnknownPartition(t *testing.T) {
 	for _, want := range []struct {
 		partition, keys int
 		next            uint64
@@ -137,7 +137,7 @@ func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 	}
 }
 
-func TestSplit_ClientOfANodeThatWasLoadingUsesTheTopologyThatItAsksFor(t *testing.T) {
+func TestSplit_TopologyFetchedAfterLoadingIsUsedForRouting(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "loading")

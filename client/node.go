@@ -182,7 +182,7 @@ func (n *node) health() retry.Health {
 	case n.silent():
 		return retry.Silent
 	}
-	return retry.Well
+	return retry.Healthy
 }
 
 // close stops the node's links and closes their connections.
@@ -273,7 +273,7 @@ func (l *link) run() {
 				pause.Reset() // the connection worked, so restart the backoff
 			}
 		}
-		wait := pause.Take(retry.DialPauses, rand.Uint64())
+		wait := pause.NextJittered(retry.DialPauses, rand.Uint64())
 		if e, ok := errors.AsType[*Error](err); ok {
 			wait = max(wait, e.RetryAfter)
 		}
@@ -323,7 +323,7 @@ func (l *link) dial() (*conn, error) {
 	hello, rest, err := l.handshake(nc)
 	if afterHello := l.node.client.afterHello; err == nil && afterHello != nil {
 		early := earlyConn{conn: nc, maxFrame: hello.Limits.MaxFrame, unread: rest}
-		if failure := afterHello(early.ask); failure != nil {
+		if failure := afterHello(early.roundTrip); failure != nil {
 			err = l.dialError(wire.Unavailable, failure)
 		}
 		rest = early.unread
@@ -358,7 +358,7 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 	buf := make([]byte, 0, 1024)
 	for {
 		payload, n, err := wire.ParseHello(buf)
-		if err != nil && refusesConnections(buf) {
+		if err != nil && rejectsConnections(buf) {
 			return hello, nil, l.dialError(wire.Unavailable, errors.New(string(bytes.TrimSpace(buf[1:]))))
 		}
 		if err != nil {

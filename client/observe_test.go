@@ -16,14 +16,14 @@ import (
 )
 
 // recordingObserver is an Observer that records one line of text for each request.
-type notes struct {
+type recordingObserver struct {
 	mu    sync.Mutex
 	lines []string // guarded by mu
 }
 
 type callerKey struct{}
 
-func (n *notes) Begin(ctx context.Context, operation, key string) func(Outcome) {
+func (n *recordingObserver) Begin(ctx context.Context, operation, key string) func(Outcome) {
 	if key == "unobserved" {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (n *notes) Begin(ctx context.Context, operation, key string) func(Outcome) 
 }
 
 func TestObserver_SeesEachRequest(t *testing.T) {
-	seen := new(notes)
+	seen := new(recordingObserver)
 	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Observer: seen})
 	Must(t, err)
 	defer c.Close()
@@ -71,7 +71,7 @@ func TestGetAndExpire_ReturnsTheValueAndSetsItsExpiry(t *testing.T) {
 	WantErr(t, err, ErrInvalidArgument)
 }
 
-func TestGather_AnswersEachCall(t *testing.T) {
+func TestGather_ReturnsResultsInOrder(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()
 	ids := make([]int, 1000)

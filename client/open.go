@@ -161,7 +161,7 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 		waiting := false
 		// An authentication error is more useful to the caller than timeouts from the other
 		// addresses, so it takes precedence.
-		var refusal error
+		var authErr error
 		for i, n := range c.seeds[:started] {
 			ended, err := n.firstAttempt(ctx)
 			if ended && err == nil {
@@ -169,7 +169,7 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 			}
 			if errors.Is(err, ErrUnauthenticated) {
 				n.retire() // further attempts would hit the server's limit on failed logins
-				refusal = err
+				authErr = err
 			}
 			// A node that is starting up does not accept logins. Open waits for it until the
 			// timeout, as a call would.
@@ -188,7 +188,7 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 			continue
 		}
 		if !waiting {
-			return 0, cmp.Or(refusal, errors.Join(failures...))
+			return 0, cmp.Or(authErr, errors.Join(failures...))
 		}
 		select {
 		case <-changed:

@@ -21,7 +21,7 @@ func silentAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func TestOpen_RefusesBadOptions(t *testing.T) {
+func TestOpen_RejectsInvalidOptions(t *testing.T) {
 	for _, opts := range []Options{{}, {Addresses: []string{"nohost"}}, {Addresses: []string{"h:1"}, Connections: 17}} {
 		if _, err := Open(context.Background(), opts); err == nil {
 			t.Errorf("Open(%+v) succeeded, want an error", opts)
@@ -61,7 +61,7 @@ func TestOpen_ReportsWhyItFailed(t *testing.T) {
 	wantErr(t, err, ErrUnavailable)
 }
 
-func TestOpen_EndsWithItsContext(t *testing.T) {
+func TestOpen_FailsWhenItsContextExpires(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 	defer cancel()
 	_, err := Open(ctx, Options{Addresses: []string{silentAddress(t)}})
@@ -71,7 +71,7 @@ func TestOpen_EndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestOpen_TakesTheFirstAddressThatAnswers(t *testing.T) {
+func TestOpen_UsesTheFirstAddressThatResponds(t *testing.T) {
 	dead := newFakeServer(t)
 	dead.stop()
 	s := newFakeServer(t)
@@ -93,7 +93,7 @@ func TestOpen_DoesNotWaitForASilentAddress(t *testing.T) {
 	must(t, c.Ping(ctx))
 }
 
-func TestOpen_DoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
+func TestOpen_DoesNotRetryAWrongPassword(t *testing.T) {
 	t.Parallel()
 	s := newFakeServer(t)
 	var logins atomic.Int32
@@ -111,7 +111,7 @@ func TestOpen_DoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
 	}
 }
 
-func TestOpen_AnotherClustersServerIsRefused(t *testing.T) {
+func TestOpen_RejectsAServerFromAnotherCluster(t *testing.T) {
 	first := newFakeServer(t)
 	second := newFakeServer(t)
 	second.hello = func(wire.ClientHello) wire.ServerHello {

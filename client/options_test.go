@@ -9,7 +9,7 @@ import (
 
 // TestOptions_DocumentedDefaultsMatchTheConstants checks that the defaults and limits stated in the
 // doc comments of Options agree with the constants that the code uses.
-func TestOptions_DocumentedDefaultsAreTheOnesInUse(t *testing.T) {
+func TestOptions_DocumentedDefaultsMatchTheConstants(t *testing.T) {
 	source, err := os.ReadFile("options.go")
 	if err != nil {
 		t.Fatal(err)

@@ -35,7 +35,7 @@ func (p *publisher) setHeader(req *wire.Request) {
 }
 
 // recordLostMessage starts a new generation if cl is a PUBLISH that received no reply.
-func (cl *call) noteLostMessage() {
+func (cl *call) recordLostMessage() {
 	if cl.try.Outcome.Unanswered() {
 		used := cl.req.Publisher.Generation
 		cl.via.link.node.publisher.generation.CompareAndSwap(used, used+1)
@@ -70,7 +70,7 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 	cl.raw = true
 	cl.partition = AnyPartition
 	err := c.do(ctx, cl)
-	cl.noteLostMessage()
+	cl.recordLostMessage()
 	if errors.Is(err, ErrUnsupported) { // an older node delivers only to its own subscribers
 		return rawClient{c}.ForwardMessage(ctx, wire.Publisher{}, flags != 0, channel, message)
 	}
@@ -110,7 +110,7 @@ func (c rawClient) ForwardMessage(
 			receivers += n
 			answered = answered || bad == nil
 		}
-		cl.noteLostMessage()
+		cl.recordLostMessage()
 		c.release(cl)
 	}
 	if answered {
@@ -127,14 +127,14 @@ func (c rawClient) ForwardMessage(
 func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body []byte) (calls []*call) {
 	nodes := c.nodesNotDown()
 	awaitConnections(ctx, nodes)
-	repeated := op == wire.OpHistory && flags&wire.HistoryInventory != 0
+	retriable := op == wire.OpHistory && flags&wire.HistoryInventory != 0
 	for _, n := range nodes {
 		cl := c.begin(op, "")
 		cl.req.OpFlags = flags
 		cl.value = body
 		cl.raw = true
 		cl.target = n
-		cl.singleAttempt = n != nil && !repeated
+		cl.singleAttempt = n != nil && !retriable
 		cl.dst = cl.scratch[:0]
 		calls = append(calls, cl)
 	}

@@ -14,7 +14,7 @@ const (
 	readBuffer = 64 << 10
 	// maxRepliesPerLock is the maximum number of replies that the reader processes each time it
 	// acquires the connection's lock.
-	maxRepliesAtOnce = 64
+	maxRepliesPerLock = 64
 )
 
 // errUnexpectedReply is the reason for closing a connection on which the server has sent a reply
@@ -27,8 +27,8 @@ type reader struct {
 	buf       []byte
 	start     int // offset of the first unprocessed byte in buf
 	end       int
-	frames    [maxRepliesAtOnce][]byte
-	calls     [maxRepliesAtOnce]*call
+	frames    [maxRepliesPerLock][]byte
+	calls     [maxRepliesPerLock]*call
 	scratch   wire.Response
 	pushed    []byte            // latest topology pushed in the current frames
 	abandoned []*abandonedWrite // writes in the current frames whose callers stopped waiting
@@ -44,7 +44,7 @@ func (cn *conn) read() {
 			cn.fail(err)
 			return
 		}
-		r.reserveInWindow()
+		r.ensureSpace()
 		n, err := cn.nc.Read(r.buf[r.end:])
 		r.end += n
 		if n > 0 {
@@ -66,7 +66,7 @@ func (cn *conn) read() {
 // frame to the front, and doubles the buffer if it is still full. Memory use therefore depends on
 // the number of bytes that have actually arrived, rather than on the frame length that the peer
 // announces.
-func (r *reader) reserveInWindow() {
+func (r *reader) ensureSpace() {
 	switch {
 	case r.start == r.end:
 		r.start = 0
@@ -87,7 +87,7 @@ func (r *reader) reserveInWindow() {
 func (r *reader) consume() error {
 	for {
 		count := 0
-		for count < maxRepliesAtOnce {
+		for count < maxRepliesPerLock {
 			frame, n, err := wire.ParseFrame(r.buf[r.start:r.end], r.cn.limits.MaxFrame)
 			if err != nil {
 				return fmt.Errorf("invalid reply: %w", err)
@@ -139,7 +139,7 @@ func (r *reader) complete(count int) error {
 		if err := cl.fill(r.frames[i], &r.scratch); err != nil && failed == nil {
 			failed = err
 		}
-		cn.link.node.client.noteBulkJob(cl)
+		cn.link.node.client.recordBulkJob(cl)
 		cl.complete()
 	}
 	// The frames point into the read buffer. Clear them so that a large buffer can be garbage

@@ -29,7 +29,7 @@ func TestRealCluster_ServesTheClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startCluster(t, 3)
-		bubble.Step(t, "serves every kind of call", func(t *testing.T) { answersEveryCall(t, cluster, nil) })
+		bubble.Step(t, "serves every kind of call", func(t *testing.T) { servesEveryCall(t, cluster, nil) })
 		bubble.Step(t, "publishes its first message to all nodes", func(t *testing.T) { publishesToAll(t, cluster) })
 		bubble.Step(t, "applies each write once during a rolling restart",
 			func(t *testing.T) { countsOnce(t, cluster) })
@@ -65,7 +65,7 @@ func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 		cert, key, pool := certificate(t, t.TempDir())
 		cluster := startCluster(t, 3, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
 		security := &tls.Config{RootCAs: pool}
-		answersEveryCall(t, cluster, security)
+		servesEveryCall(t, cluster, security)
 		// Close interrupts any handshakes that are still in progress with nodes that the Put did
 		// not need.
 		for i := range 30 {
@@ -78,7 +78,7 @@ func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 	})
 }
 
-func answersEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Config) {
+func servesEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Config) {
 	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs()[:1], TLS: security, Timeout: time.Minute})
 	must(t, err)
 	defer c.Close()

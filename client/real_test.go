@@ -44,7 +44,7 @@ func init() {
 	}
 }
 
-func TestRealServer_KeepsWhatItAcknowledgedOverARestart(t *testing.T) {
+func TestRealServer_KeepsAcknowledgedWritesAcrossARestart(t *testing.T) {
 	dir := t.TempDir()
 	address := "127.0.0.1:0"
 	durable := func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.Addr = false, dir, address }
@@ -209,7 +209,7 @@ func (c *brittle) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func TestRealServer_AppliesOnceWhatIsRepeated(t *testing.T) {
+func TestRealServer_AppliesRetriedWritesOnce(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t)
 	var dials atomic.Int64
@@ -263,12 +263,12 @@ func TestBatch_RestoresValuesOfAllTypes(t *testing.T) {
 	reply, err := c.DoRaw(ctx, [][]byte{[]byte("DUMP"), []byte("h")}, true, 2)
 	must(t, err)
 	payload := []byte(resptest.Words(string(reply)))
-	damaged := bytes.Clone(payload)
-	damaged[1] ^= 1
+	corrupt := bytes.Clone(payload)
+	corrupt[1] ^= 1
 	var b Batch
 	b.Restore("copy", payload, WithTTL(time.Hour))
 	b.Restore("copy", payload, IfAbsent())
-	b.Restore("bad", damaged)
+	b.Restore("bad", corrupt)
 	b.Put("last", []byte("v"))
 	results, err := c.Batch(ctx, &b)
 	must(t, err)

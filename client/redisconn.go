@@ -36,8 +36,8 @@ func (c *Client) dialRedis(ctx context.Context) (rc *redisConn, err error) {
 			break
 		}
 	}
-	if refusal, ok := errors.AsType[*Error](err); ok {
-		return nil, refusal
+	if rejection, ok := errors.AsType[*Error](err); ok {
+		return nil, rejection
 	}
 	return nil, c.interrupted(ctx, err)
 }
@@ -156,7 +156,7 @@ const (
 // getRedisConn returns an idle connection, or dials a new one. It checks an idle connection with a
 // PING first, because sending a write on a connection that the server has already closed would
 // needlessly result in an unknown outcome.
-func (c *Client) takeRedisConn(ctx context.Context) (*redisConn, error) {
+func (c *Client) getRedisConn(ctx context.Context) (*redisConn, error) {
 	select {
 	case rc := <-c.idle:
 		check, cancel := context.WithTimeout(ctx, idleCheckTimeout)
@@ -171,7 +171,7 @@ func (c *Client) takeRedisConn(ctx context.Context) (*redisConn, error) {
 }
 
 // putRedisConn returns rc to the idle pool, or closes it if the pool is full.
-func (c *Client) keepRedisConn(rc *redisConn) {
+func (c *Client) putRedisConn(rc *redisConn) {
 	select {
 	case c.idle <- rc:
 	default:

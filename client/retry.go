@@ -33,9 +33,9 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 		defer cancel()
 	}
 	began := time.Now()
-	last := c.newLastRefusal(ctx, cl, bounded)
+	last := c.newLastRejection(ctx, cl, bounded)
 	for {
-		last.note(cl)
+		last.record(cl)
 		if err := c.pauseBeforeAttempt(ctx, cl, began); err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 		cl.req.Acknowledged = s.Acked()
 		s.conn.mu.Unlock()
 	}
-	return permission != retry.Refused
+	return permission != retry.Denied
 }
 
 // connection waits until there is a connection to a node that can execute cl, and returns it. It
@@ -190,7 +190,7 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 		var again <-chan time.Time
 		if clustered { // the leader may have changed
 			c.refreshSoon()
-			again = time.After(poll.Take(retry.ElectPauses, rand.Uint64()))
+			again = time.After(poll.NextJittered(retry.ElectPauses, rand.Uint64()))
 		}
 		select {
 		case <-changed:

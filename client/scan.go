@@ -52,7 +52,7 @@ func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, erro
 					break
 				}
 				entry := Entry{
-					Key:       c.shown(string(e.Key)),
+					Key:       c.userKey(string(e.Key)),
 					Value:     e.Value,
 					Version:   e.Version,
 					ExpiresAt: expiryTime(e.ExpireAt),

@@ -23,7 +23,7 @@ type session struct {
 // deduplicates reports whether the server uses sessions to recognize retries of the given
 // operation.
 func (cn *conn) deduplicates(op wire.Op) bool {
-	return cn.sessions && (op != wire.OpFlush || cn.flushesOnce)
+	return cn.sessions && (op != wire.OpFlush || cn.flushSessions)
 }
 
 // assignSession adds cl to the connection's current session if it is a write that needs a session

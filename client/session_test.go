@@ -89,7 +89,7 @@ func TestSession_WriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) 
 	})
 }
 
-func TestSession_LostWriteIsUnknownWhenTheDeadlineEndsFirst(t *testing.T) {
+func TestSession_LostWriteIsUnknownAtTheDeadline(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		loseReplies(fc, wire.OpIncrement, 1)
 		fc.kill(0) // leave no node to retry on once the reply is lost
@@ -113,7 +113,7 @@ func TestSession_LostWriteIsUnknownWhenTheDeadlineEndsFirst(t *testing.T) {
 	})
 }
 
-func TestSession_RefusalAfterALostReplyDoesNotMakeTheOutcomeKnown(t *testing.T) {
+func TestSession_RejectionAfterALostReplyLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, status := range []wire.Status{wire.Busy, wire.PermissionDenied, wire.MemoryLimit, wire.SessionExpired} {
 		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 			lost := false
@@ -144,7 +144,7 @@ func TestSession_RefusalAfterALostReplyDoesNotMakeTheOutcomeKnown(t *testing.T) 
 // The server sets ReplyRetryAfter on an error reply that it has not stored in the session. If such
 // a reply follows a lost attempt, it says nothing about that attempt, so the outcome must be
 // unknown.
-func TestDo_AnErrorOfOneAttemptIsUnknownAfterALostReply(t *testing.T) {
+func TestDo_UnstoredErrorAfterALostReplyIsUnknown(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		var lose bool
 		var flags wire.ReplyFlags
@@ -204,7 +204,7 @@ func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing
 	})
 }
 
-func TestSession_VerdictAfterALostReplyIsTheOutcome(t *testing.T) {
+func TestSession_FinalErrorAfterALostReplyIsReturned(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		_, err := c.Put(context.Background(), "k", []byte("text"))
 		must(t, err)
@@ -217,7 +217,7 @@ func TestSession_VerdictAfterALostReplyIsTheOutcome(t *testing.T) {
 	})
 }
 
-func TestSession_UnknownOutcomeFromTheServerIsRepeatedUnderTheSession(t *testing.T) {
+func TestSession_UnknownOutcomeFromTheServerIsRetried(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		answers := 0
 		fc.on(nil, func(_ int, fs *fakeSession, r *wire.Request) {
@@ -393,7 +393,7 @@ func TestSession_StuckWriteDoesNotStopTheOthers(t *testing.T) {
 	})
 }
 
-func TestSession_WriteOfACallerWhoLeftIsAcknowledgedOnlyWhenItIsAnswered(t *testing.T) {
+func TestSession_AbandonedWriteIsAcknowledgedOnlyAfterItsReply(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		release := make(chan struct{})
 		answer := make(chan func(), 1)
@@ -457,7 +457,7 @@ func TestSession_WriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testi
 	})
 }
 
-func TestSession_ServerWithoutSessionsGetsNone(t *testing.T) {
+func TestSession_IsNotUsedIfTheServerDoesNotSupportIt(t *testing.T) {
 	clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
@@ -476,7 +476,7 @@ func TestSession_ServerWithoutSessionsGetsNone(t *testing.T) {
 	})
 }
 
-func TestSession_LostWriteIsNotRepeatedToAServerWithoutSessions(t *testing.T) {
+func TestSession_LostWriteIsNotRetriedOnAServerWithoutSessions(t *testing.T) {
 	clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.on(nil, func(_ int, fs *fakeSession, r *wire.Request) {
 			if r.Op != wire.OpIncrement {

@@ -36,7 +36,7 @@ func startPuts(ctx context.Context, c *Client, n int) <-chan error {
 // When many calls use the same context, the connection watches that context once on behalf of all
 // of them. Canceling it must fail exactly those calls: writes that were already sent report an
 // unknown outcome, and writes that were still queued report a plain cancellation or timeout.
-func TestSharedContext_EndOfASharedContextEndsItsCallsAndNoOthers(t *testing.T) {
+func TestSharedContext_CancellationFailsOnlyItsOwnCalls(t *testing.T) {
 	const sent, unsent = 2 * sharedAfter, 10
 	for _, cause := range []error{context.Canceled, context.DeadlineExceeded} {
 		bubble(t, func(t *testing.T, s *fakeServer, c *Client) {

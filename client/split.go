@@ -395,7 +395,7 @@ func (b *batchRun) denial(i int, node string) *Error {
 	if b.op == wire.OpWriteBatch {
 		op = wire.Op(b.item(nil, i)[0])
 	}
-	key := b.c.shown(string(b.key(i)))
+	key := b.c.userKey(string(b.key(i)))
 	user := cmp.Or(b.c.opts.Username, "default")
 	text := fmt.Sprintf("user %s may not run 'native.%s' on the key %.100q", user, op.Name(), key)
 	return &Error{Op: op.Name(), Key: key, Node: node, Status: Status(wire.PermissionDenied), Message: text}
@@ -432,7 +432,7 @@ func (c *Client) awaitRoutes(ctx context.Context) *routes {
 		c.refreshSoon()
 		select {
 		case <-changed:
-		case <-time.After(pause.Take(retry.ElectPauses, rand.Uint64())):
+		case <-time.After(pause.NextJittered(retry.ElectPauses, rand.Uint64())):
 		case <-ctx.Done():
 		case <-c.ctx.Done():
 			return nil
@@ -443,7 +443,7 @@ func (c *Client) awaitRoutes(ctx context.Context) *routes {
 // commonRejection examines the reply to a single-partition batch for a status that applies to all
 // of its items, such as NotLeader, and returns that status. It returns OK if the items have
 // individual outcomes.
-func sharedRefusal(body []byte) wire.Status {
+func commonRejection(body []byte) wire.Status {
 	var items wire.ItemResults
 	var first wire.ItemResult
 	if items.Decode(body) != nil {

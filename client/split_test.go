@@ -64,16 +64,16 @@ func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 			}
 		}
 		wantErr(t, results[100].Err(), ErrNotFound)
-		if frames[wire.OpWriteBatch] != 8 || frames[wire.OpGetBatch] != 3 || fc.refusals() != 0 {
+		if frames[wire.OpWriteBatch] != 8 || frames[wire.OpGetBatch] != 3 || fc.rejections() != 0 {
 			t.Errorf("requests by op = %v with %d rejected, want 8 write batches, 3 read batches and no rejections",
-				frames, fc.refusals())
+				frames, fc.rejections())
 		}
 	})
 }
 
 // Successive reads share one BatchBuffer. Results from an earlier read must never show through, and
 // repeating a read must reuse the same memory.
-func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
+func TestGetBatchInto_ReusesBufferWithoutStaleResults(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		fc.pushing = false
@@ -121,7 +121,7 @@ func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 
 // Leaders move without the client being notified. The client must resend only the rejected items,
 // so that every counter is incremented exactly once.
-func TestBatch_ItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
+func TestBatch_ResendsOnlyItemsWhoseLeaderMoved(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		fc.pushing = false
@@ -243,7 +243,7 @@ func TestBatch_ResultsShowWhichPartFailed(t *testing.T) {
 	})
 }
 
-func TestBatches_RefuseWhatDoesNotApply(t *testing.T) {
+func TestBatches_RejectInapplicableOptions(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		_, err := c.GetBatch(context.Background(), []string{"a", "b"}, WithTTL(time.Second))
 		wantErr(t, err, ErrInvalidArgument)
@@ -280,7 +280,7 @@ func TestScan_WalksAllPartitions(t *testing.T) {
 				t.Errorf("Scan() returned the wrong set of keys: got %d keys, want %d", len(got), len(sorted))
 			}
 		}
-		if n := fc.refusals(); n != 0 {
+		if n := fc.rejections(); n != 0 {
 			t.Errorf("nodes rejected %d requests, want 0", n)
 		}
 	})
@@ -288,7 +288,7 @@ func TestScan_WalksAllPartitions(t *testing.T) {
 
 // With several connections per node, a scan must send all its page requests on the same connection,
 // even while other calls use the remaining connections.
-func TestScan_KeepsToOneOfSeveralConnections(t *testing.T) {
+func TestScan_StaysOnOneOfSeveralConnections(t *testing.T) {
 	clusterBubble(t, 2, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		var wg sync.WaitGroup
@@ -318,7 +318,7 @@ func TestScan_KeepsToOneOfSeveralConnections(t *testing.T) {
 
 // If a scan loses its node partway through a partition, it restarts that partition. It may return a
 // few keys twice, but it must not miss any.
-func TestScan_StartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
+func TestScan_RestartsPartitionWhenItsNodeIsLost(t *testing.T) {
 	for name, disturb := range map[string]func(fc *fakeCluster, node int){
 		"leader changes":     func(fc *fakeCluster, node int) { fc.lead((node+1)%3, node) },
 		"connection is lost": func(fc *fakeCluster, node int) { fc.nodes[node].dropConnections(); synctest.Wait() },

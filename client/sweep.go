@@ -172,7 +172,7 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 		if timedOut := cl.mayExpire && int32(now-cl.expires) >= 0; timedOut {
 			return cl.ifSent(retry.TimedOutSent, retry.TimedOut)
 		}
-		mayMove := silent && (cl.state == callWaiting || cl.request().Repeatable())
+		mayMove := silent && (cl.state == callWaiting || cl.request().Idempotent())
 		if mayMove && client.hasOtherNode(cl, cn) {
 			cl.cause = errSilent
 			return cl.ifSent(retry.Stalled, retry.LostUnsent)

@@ -13,7 +13,7 @@ import (
 // A connection reuses one call for all its probes. If that call were resent before its previous
 // completion was delivered, it could complete twice. That would fill its channel and block the
 // connection's reader on every later probe.
-func TestProbe_IsNotSentAgainWhileItsReplyIsBeingDelivered(t *testing.T) {
+func TestProbe_IsNotResentDuringReplyDelivery(t *testing.T) {
 	c := &Client{opts: Options{MaxInFlight: 8, MaxInFlightBytes: 1 << 20}}
 	c.sweeper.init(0)
 	cn := newConn(&link{node: &node{client: c}}, nil, wire.ServerHello{}, nil)

@@ -76,7 +76,7 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 		if !again {
 			return err
 		}
-		if !pause.Sleep(ctx, txnPauses) {
+		if !pause.Sleep(ctx, txnBackoff) {
 			return tx.annotate(&Error{
 				Status:  statusTimeout,
 				Cause:   ctx.Err(),
@@ -88,7 +88,7 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 
 // txnBackoff bounds the delay before a transaction is retried after a conflict. It must not be
 // modified.
-var txnPauses = backoff.Bounds{First: 100 * time.Microsecond, Last: 50 * time.Millisecond}
+var txnBackoff = backoff.Bounds{First: 100 * time.Microsecond, Last: 50 * time.Millisecond}
 
 // end finishes one attempt of the transaction, given the result of the user's function, and commits
 // the queued writes if that result is nil. It returns true if the attempt conflicted with another
@@ -141,7 +141,7 @@ func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 	cl.body = append(cl.body, tx.commands...)
 	wire.FinishCommand(cl.body, 0, 3+2*len(tx.keys)+tx.args)
 	cl.value = cl.body
-	tx.c.noteKeys(cl, keys)
+	tx.c.routeByKeys(cl, keys)
 	if err := tx.c.do(ctx, cl); err != nil {
 		return false, err
 	}

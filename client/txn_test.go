@@ -33,17 +33,17 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 	eachTopology(t, func(t *testing.T, c *Client) {
 		ctx := t.Context()
 		s := new(steps)
-		s.say(c.Hash("{a}h").Set(ctx, "tea", "2"))
+		s.record(c.Hash("{a}h").Set(ctx, "tea", "2"))
 		_, err := c.List("{a}l").PushRight(ctx, "first")
 		Must(t, err)
 		var popped, none *Later[string]
 		var left *Later[int64]
 		Must(t, c.Transact(ctx, func(tx *Txn) error {
-			s.say(tx.Hash("{a}h").Get(ctx, "tea"))
-			s.say(tx.Get(ctx, "{a}s"))
+			s.record(tx.Hash("{a}h").Get(ctx, "tea"))
+			s.record(tx.Get(ctx, "{a}s"))
 			left = tx.Hash("{a}h").Increment("tea", -1)
 			_, err := left.Result()
-			s.say(err != nil)
+			s.record(err != nil)
 			popped = tx.List("{a}l").PopLeft()
 			none = tx.List("{a}l").PopLeft()
 			tx.Put("{a}s", []byte("text"), WithTTL(time.Hour))
@@ -53,17 +53,17 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 			tx.Stream("{a}st").Add(map[string]string{"f": "v"})
 			_, err = tx.Hash("{a}h").Get(ctx, "tea")
 			// The read is rejected because it would return the value from before the write.
-			s.say(err)
+			s.record(err)
 			return nil
 		}))
-		s.say(left.Result())
-		s.say(popped.Result())
-		s.say(none.Result())
-		s.say(c.Hash("{a}h").All(ctx))
-		s.say(c.SortedSet("{a}z").Range(ctx, 0, -1))
-		s.say(c.Stream("{a}st").Len(ctx))
+		s.record(left.Result())
+		s.record(popped.Result())
+		s.record(none.Result())
+		s.record(c.Hash("{a}h").All(ctx))
+		s.record(c.SortedSet("{a}z").Range(ctx, 0, -1))
+		s.record(c.Stream("{a}st").Len(ctx))
 		ttl, err := c.TTL(ctx, "{a}s")
-		s.say(ttl > time.Minute, err)
+		s.record(ttl > time.Minute, err)
 		s.want(t, "<nil>", "2<nil>", "vegadb: not found", "true", "vegadb: invalid argument", "1 <nil>", "first<nil>", "vegadb: not found", "map[tea:1] <nil>", "[{y 2} {x 6}] <nil>", "1 <nil>", "true <nil>")
 	})
 }

@@ -28,7 +28,7 @@ func TestParseURL_ReturnsTheOptions(t *testing.T) {
 	}
 }
 
-func TestParseURL_TakesTheURLsOfRedis(t *testing.T) {
+func TestParseURL_AcceptsRedisURLs(t *testing.T) {
 	for url, want := range map[string]string{
 		"redis://db":                "[db:6379] 0 : false",
 		"redis://:pw@db:8342/3":     "[db:8342] 3 :pw false",
@@ -43,7 +43,7 @@ func TestParseURL_TakesTheURLsOfRedis(t *testing.T) {
 	}
 }
 
-func TestParseURL_ErrorsSayWhatIsWrongAndHideThePassword(t *testing.T) {
+func TestParseURL_ErrorsAreSpecificAndOmitThePassword(t *testing.T) {
 	const secret = "s3cr3t"
 	for url, want := range map[string]string{
 		"rediss://ann:s3cr3t@db?tls=false":                 "contradicts",

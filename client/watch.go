@@ -320,7 +320,7 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 func (w *Watcher) changeOf(c *wire.Change) Change {
 	change := Change{
 		Type:            Modified,
-		Key:             w.c.shown(string(c.Key)),
+		Key:             w.c.userKey(string(c.Key)),
 		Version:         c.At.Index,
 		LeftOut:         c.ValueCut || (c.Kind != 0 && c.Type == wire.ChangePut),
 		Typed:           c.Kind != 0,

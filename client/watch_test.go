@@ -88,7 +88,7 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 // A prefix watch must deliver every change in every partition, in order for each key, even though a
 // node stops halfway through. The test runs once directly against the nodes and once through a
 // router.
-func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
+func TestWatcher_PrefixWatchCoversAllPartitions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3)
@@ -170,7 +170,7 @@ func TestWatcher_ContinuesAfterARestart(t *testing.T) {
 	expectChanges(t, w, "created k 1", "modified k 2 was 1", "modified k 3 was 2")
 }
 
-func TestWatcher_ThatDoesNotReadGetsAnError(t *testing.T) {
+func TestWatcher_FailsAfterFallingBehind(t *testing.T) {
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t).Addr()}})
 	must(t, err)
 	defer c.Close()
@@ -188,7 +188,7 @@ func TestWatcher_ThatDoesNotReadGetsAnError(t *testing.T) {
 	}
 }
 
-func TestWatcher_NeedsTheRightToAllItsKeys(t *testing.T) {
+func TestWatcher_RequiresPermissionForWholePrefix(t *testing.T) {
 	hash, err := auth.HashIterations("secret", 10_000)
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "users.acl")

@@ -101,7 +101,7 @@ func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 	}
 	arrow := t.arrow(n.at, e.Message, "raft")
 	if e.Answer != nil {
-		label := t.answerLabel(e)
+		label := t.replyLabel(e)
 		t.send(arrow, label, label == "")
 		return
 	}
@@ -149,7 +149,7 @@ func messageName(m txn.Message) string {
 
 // replyLabel returns the arrow label for a partition's reply. The reply to FINISH is not important
 // to the story, so its label is empty.
-func (t *narrator) answerLabel(e *world.Exchange) string {
+func (t *narrator) replyLabel(e *world.Exchange) string {
 	switch e.Request.(type) {
 	case *txn.Prepare:
 		return choose(e.Answer.Verdict == txn.Yes, "yes", "no")

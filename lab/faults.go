@@ -33,7 +33,7 @@ var faultTexts = map[string]faultText{
 }
 
 // hasFault reports whether any of the given faults currently affects the node.
-func (t *narrator) suffers(node int, faults ...string) bool {
+func (t *narrator) hasFault(node int, faults ...string) bool {
 	return slices.ContainsFunc(t.story.Spans, func(s *Span) bool {
 		return s.Place == node && s.To == 0 && slices.Contains(faults, s.What)
 	})

@@ -45,7 +45,7 @@ func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
 	}
 }
 
-func TestStory_DescribesALostAnswer(t *testing.T) {
+func TestStory_DescribesALostReply(t *testing.T) {
 	s := simulator.Run(t, click())
 	var text strings.Builder
 	for _, step := range s.Steps {

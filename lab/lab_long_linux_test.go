@@ -12,7 +12,7 @@ import (
 
 // The link printed for a failing seed must show that exact run, so neither observing the run nor
 // executing it in the laboratory's runner may change it.
-func TestStory_OfFlagsIsTheRunOfTheSimulator(t *testing.T) {
+func TestStory_FromFlagsMatchesTheSimulatorRun(t *testing.T) {
 	p := runner.Program{Tags: "mutants"}
 	defer p.Remove()
 	if err := p.Build(t.Context()); err != nil {

@@ -69,7 +69,7 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 			t.accounts = append(t.accounts, &account{Account: a, progress: transferUnseen})
 		}
 	}
-	t.survey(r.Events)
+	t.scanEvents(r.Events)
 	t.person(firstPerson + r.Config.Clients - 1)
 	t.now = t.ms(0)
 	for i := range t.story.Nodes {
@@ -82,7 +82,7 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 // scanEvents makes a first pass over the events to find the story's start time, its number of nodes
 // and its Raft group. If the run failed while the cluster was being created, the story starts at
 // the beginning of the run.
-func (t *narrator) survey(events []world.Event) {
+func (t *narrator) scanEvents(events []world.Event) {
 	for _, e := range events {
 		if e.Place < firstPerson {
 			t.story.Nodes = max(t.story.Nodes, e.Place)
@@ -200,7 +200,7 @@ func (t *narrator) tellOfNode(n *nodeView, what any) {
 	case world.Process:
 		t.onProcess(n, e.Up)
 	case world.Ready:
-		t.onAlone(n)
+		t.onSingleNode(n)
 	case world.Fatal:
 		t.onFatal(n, e)
 	case world.Halted:

@@ -94,13 +94,13 @@ func (t *narrator) onApplied(n *nodeView, e world.Applied) {
 	n.texts[e.Index] = t.texts[e.Write]
 	n.applied = e.Index
 	if !n.starting {
-		t.onAlone(n)
+		t.onSingleNode(n)
 	}
 }
 
 // onSingleNode updates the node's state in a single-node run. Such a node writes without Raft, so
 // the run contains no replica events for it.
-func (t *narrator) onAlone(n *nodeView) {
+func (t *narrator) onSingleNode(n *nodeView) {
 	if at := max(n.applied, n.snapshot); t.story.Nodes == 1 {
 		t.onReplica(n, world.Replica{Group: t.group, Leads: true, Term: 1, Last: at, Commit: at, Applied: at})
 	}

@@ -72,7 +72,7 @@ func (o *Order) config() (c world.Config, err error) {
 		return c, fmt.Errorf("unknown measure %q", o.Measure)
 	}
 	if o.Flags != "" {
-		return o.drawn()
+		return o.configFromFlags()
 	}
 	if err := o.check(); err != nil {
 		return c, err
@@ -119,7 +119,7 @@ func (o *Order) check() error {
 }
 
 // configFromFlags returns the simulator configuration that o.Flags describes.
-func (o *Order) drawn() (c world.Config, err error) {
+func (o *Order) configFromFlags() (c world.Config, err error) {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
 	c.Bind(fs)

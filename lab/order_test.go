@@ -16,7 +16,7 @@ func click() *lab.Order {
 	}}
 }
 
-func TestOrder_FlipThatMissesIsNoBrokenPromise(t *testing.T) {
+func TestOrder_MissedFlipIsAnErrorNotAViolation(t *testing.T) {
 	missed := func(world.Config) *world.Result {
 		return &world.Result{Broken: []string{"1.5s: node 2: " + world.NoFlip + "the text is not in the log"}}
 	}
@@ -25,7 +25,7 @@ func TestOrder_FlipThatMissesIsNoBrokenPromise(t *testing.T) {
 	}
 }
 
-func TestOrder_BeyondTheLimitsIsRefused(t *testing.T) {
+func TestOrder_BeyondTheLimitsIsRejected(t *testing.T) {
 	for name, change := range map[string]func(*lab.Order){
 		"no scenario":       func(o *lab.Order) { o.Scenario = nil },
 		"too many nodes":    func(o *lab.Order) { o.Nodes = 100 },

@@ -75,7 +75,7 @@ func (t *narrator) onCall(p *person, op world.Call) {
 		p.step = p.script[0]
 		p.script = p.script[1:]
 	} else {
-		p.step = world.Step{Do: doing(op.Kind), Key: op.Key, Value: clipped(op.Value, valueRunes), Level: op.Level}
+		p.step = world.Step{Do: opName(op.Kind), Key: op.Key, Value: clipped(op.Value, valueRunes), Level: op.Level}
 	}
 	var worded bool
 	p.verb, worded = t.order.Words[p.step.Do+" "+op.Key]
@@ -123,7 +123,7 @@ func continues(before, next *world.Step) bool {
 }
 
 // opName returns the name that scenarios use for a kind of operation.
-func doing(k history.Kind) string {
+func opName(k history.Kind) string {
 	switch k {
 	case history.Increment:
 		return "incr"
@@ -216,9 +216,9 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	}
 	a := t.arrow(n.at, r.Message, "client")
 	text := t.responseText(r)
-	refuses := text == notMe
+	rejected := text == notMe
 	t.send(a, text, t.bulk > 0 && p.tries != 2)
-	if refuses && !a.Lost && t.bulk == 0 {
+	if rejected && !a.Lost && t.bulk == 0 {
 		t.once(p, a, "partition.RaftState.Begin",
 			"%s is not the leader, or cannot confirm that it is. It rejects the request.", n)
 	}
@@ -229,7 +229,7 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 		t.stepAt(1, "bad", "", "The reply “%s” is lost. The cluster has applied the write, but %s "+
 			"does not know that.",
 			text, p.name)
-	} else if !refuses {
+	} else if !rejected {
 		t.stepAt(1, "bad", "", "The reply “%s” is lost.", text)
 	}
 }
@@ -254,7 +254,7 @@ func (t *narrator) onTimeout(p *person, node int) {
 		return
 	}
 	p.told["silence"] = true
-	if t.nodes[node-1].role == "down" || t.suffers(node, "pause", "replies", "requests") {
+	if t.nodes[node-1].role == "down" || t.hasFault(node, "pause", "replies", "requests") {
 		t.stepAt(-.4, "bad", "", "%s does not reply. %s's app has waited for 0.4 seconds.", nodeName(node), p.name)
 		return
 	}
@@ -271,7 +271,7 @@ func (t *narrator) tellWaiting() {
 				Who:   p.name,
 				Do:    p.step.Do,
 				Value: "no reply",
-				Ms:    short(t.now - p.began),
+				Ms:    roundMs(t.now - p.began),
 			})
 			t.markAt(0, p.at, "timeout", "no reply", false)
 			t.stepAt(0, "bad", "", "%s is still waiting. **No reply arrives.**", p.name)
@@ -287,7 +287,7 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 	if p.hidden {
 		return
 	}
-	a := Answer{Who: p.name, Do: p.step.Do, Value: t.result(op), Ms: short(t.now - p.began)}
+	a := Answer{Who: p.name, Do: p.step.Do, Value: t.result(op), Ms: roundMs(t.now - p.began)}
 	if op.Outcome == history.OK {
 		t.compare(p, op, &a)
 	} else {

@@ -41,7 +41,7 @@ func (t *narrator) concerns(a *Arrow, m *raftgroup.Message) bool {
 	switch {
 	case m.Round == nil:
 		return m.Group == t.group
-	case m.Round.Answer:
+	case m.Round.IsResponse:
 		return t.nodes[a.To-1].round == m.Round.Seq
 	}
 	return t.nodes[a.From-1].state.Leads && t.reader(a.From) != nil
@@ -65,7 +65,7 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matter
 	switch {
 	case !t.concerns(a, m):
 		return "", false
-	case m.Round != nil && m.Round.Answer:
+	case m.Round != nil && m.Round.IsResponse:
 		return "yes", true
 	case m.Round != nil:
 		from.round = m.Round.Seq

@@ -164,14 +164,14 @@ func (t *narrator) finish(r *world.Result) *Story {
 	s.Verdict = t.judge(r)
 	s.Found = measures[t.order.Measure](t)
 	for _, a := range s.Arrows {
-		a.Left = short(a.Left)
-		a.Came = short(a.Came)
+		a.Left = roundMs(a.Left)
+		a.Came = roundMs(a.Came)
 	}
 	return s
 }
 
 // roundMs rounds a time in milliseconds to the nearest 0.1 µs.
-func short(ms float64) float64 { return math.Round(ms*1e4) / 1e4 }
+func roundMs(ms float64) float64 { return math.Round(ms*1e4) / 1e4 }
 
 // Abridged returns a copy without the minor arrows and marks, which a page shows only on request.
 func (s *Story) Abridged() *Story {

@@ -36,9 +36,9 @@ type options struct {
 // o.flags, so that they can be passed to the process for each seed.
 func parse(args []string) (o options, err error) {
 	var c world.Config
-	ofRuns := flag.NewFlagSet("", flag.ExitOnError)
+	runFlags := flag.NewFlagSet("", flag.ExitOnError)
 	fs := flag.NewFlagSet("sim", flag.ExitOnError)
-	c.Bind(ofRuns)
+	c.Bind(runFlags)
 	c.Bind(fs)
 	o.bind(fs)
 	fs.Uint64Var(&c.Seed, "seed", 0, "run only this seed")
@@ -59,7 +59,7 @@ func parse(args []string) (o options, err error) {
 		o.program.Tags = strings.Trim(o.program.Tags+",mutants", ",")
 	}
 	fs.Visit(func(f *flag.Flag) {
-		if ofRuns.Lookup(f.Name) != nil {
+		if runFlags.Lookup(f.Name) != nil {
 			o.flags = append(o.flags, "-"+f.Name+"="+f.Value.String())
 		}
 	})

@@ -10,7 +10,7 @@ import (
 
 // startTimeout is the time allowed for a cluster to start. Startup usually takes a few hundred
 // milliseconds.
-const startWithin = time.Minute
+const startTimeout = time.Minute
 
 // clusterPartitions is the default number of partitions in a test cluster. It is large enough to
 // expose an application to keys in different partitions, and small enough for fast startup.
@@ -38,14 +38,14 @@ func StartCluster(t testing.TB, n int, options ...func(*vegadb.Config)) *vegadb.
 		cfg.Partitions = clusterPartitions
 	}
 	cfg := configuration(t, append([]func(*vegadb.Config){defaults}, options...))
-	ctx, cancel := context.WithTimeout(t.Context(), startWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
 	c, err := vegadb.StartDevCluster(ctx, n, vegadb.DevConfig{Node: cfg, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatalf("vegadb: start cluster: %v", err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		if err := c.Close(ctx); err != nil {
 			t.Errorf("vegadb: stop cluster: %v", err)

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestCluster_ProgramDoesNotNoticeThatANodeStops(t *testing.T) {
+func TestCluster_StoppingANodeIsTransparentToClients(t *testing.T) {
 	cluster := vegadbtest.StartCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // stopTimeout is the time allowed for a node to shut down at the end of a test.
-const stopWithin = 10 * time.Second
+const stopTimeout = 10 * time.Second
 
 // simulatedPartitions is the number of partitions that an in-memory node has in VegaDB's own
 // simulation tests, which need to cover cross-partition requests too.
@@ -62,7 +62,7 @@ func configuration(t testing.TB, options []func(*vegadb.Config)) vegadb.Config {
 // directory.
 func Stop(t testing.TB, node *vegadb.Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if err := node.Close(ctx); err != nil {
 		t.Errorf("vegadb: stop node: %v", err)

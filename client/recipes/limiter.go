@@ -33,7 +33,7 @@ type Limiter struct {
 //
 // Its arguments are the interval between permits in microseconds, the burst size, and the number of
 // permits requested.
-const limit = `local t = redis.call('TIME')
+const gcraScript = `local t = redis.call('TIME')
 local now = t[1] * 1000000 + t[2]
 local used = math.max(tonumber(redis.call('GET', KEYS[1]) or 0), now) + ARGV[1] * ARGV[3]
 local wait = used - ARGV[1] * ARGV[2] - now
@@ -52,7 +52,7 @@ func (l Limiter) Allow(ctx context.Context, key string, n int) (wait time.Durati
 			n, burst, l.Rate, l.Per)
 	}
 	interval := float64(l.Per.Microseconds()) / float64(l.Rate)
-	reply, err := l.DB.Do(ctx, "EVAL", limit, 1, key, interval, burst, n)
+	reply, err := l.DB.Do(ctx, "EVAL", gcraScript, 1, key, interval, burst, n)
 	if err != nil {
 		return 0, err
 	}

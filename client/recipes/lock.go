@@ -40,7 +40,7 @@ type Lock struct {
 	token  uint64
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	ended  chan struct{} // closed when renew returns
+	done   chan struct{} // closed when renew returns
 	// version is the last known version of the lock's entry. Once the lock is acquired, only the
 	// renew goroutine accesses it.
 	version uint64
@@ -70,7 +70,7 @@ func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (
 	}
 	l.token = version
 	l.version = version
-	l.ended = make(chan struct{})
+	l.done = make(chan struct{})
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	go l.renew(began.Add(l.ttl))
 	return l, nil
@@ -103,8 +103,8 @@ func acquire(ctx context.Context, db *client.Client, keys []string, prefix strin
 
 // awaitRelease blocks until a watched lock may have become free. Because the watch can miss a
 // change, it also returns nil after timeout.
-func awaitRelease(ctx context.Context, changes *client.Watcher, most time.Duration) error {
-	waiting, cancel := context.WithTimeout(ctx, most)
+func awaitRelease(ctx context.Context, changes *client.Watcher, timeout time.Duration) error {
+	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for c, err := range changes.Changes(waiting) {
 		if ctx.Err() != nil {
@@ -132,7 +132,7 @@ func (l *Lock) Context() context.Context { return l.ctx }
 // Release blocks for at most the TTL. Calling it again has no effect.
 func (l *Lock) Release() {
 	l.cancel(context.Canceled)
-	<-l.ended
+	<-l.done
 }
 
 // renew extends the lock every third of its TTL until the lock's context is canceled, and then
@@ -142,7 +142,7 @@ func (l *Lock) Release() {
 // from just before the last successful write was sent. The server starts counting the TTL later, so
 // the holder always gives up the lock before the server expires it.
 func (l *Lock) renew(until time.Time) {
-	defer close(l.ended)
+	defer close(l.done)
 	defer l.release()
 	timer := time.NewTimer(l.ttl / 3)
 	defer timer.Stop()
@@ -186,7 +186,7 @@ func (l *Lock) extend(ctx context.Context) error {
 	}
 	// The version also differs if an earlier renewal succeeded but its reply was lost, so check who
 	// owns the entry.
-	if mine, err := l.find(ctx); err != nil {
+	if mine, err := l.checkOwner(ctx); err != nil {
 		return err
 	} else if !mine {
 		return ErrLost
@@ -196,7 +196,7 @@ func (l *Lock) extend(ctx context.Context) error {
 
 // checkOwner reads the lock's entry and reports whether it still belongs to l. If it does,
 // checkOwner also refreshes l.version.
-func (l *Lock) find(ctx context.Context) (mine bool, err error) {
+func (l *Lock) checkOwner(ctx context.Context) (mine bool, err error) {
 	entry, err := l.db.GetEntry(ctx, l.key)
 	if errors.Is(err, client.ErrNotFound) {
 		return false, nil
@@ -213,7 +213,7 @@ func (l *Lock) find(ctx context.Context) (mine bool, err error) {
 func (l *Lock) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), l.ttl)
 	defer cancel()
-	if mine, err := l.find(ctx); err == nil && mine {
+	if mine, err := l.checkOwner(ctx); err == nil && mine {
 		_, _ = l.db.Delete(ctx, l.key, client.IfVersion(l.version))
 	}
 }

@@ -138,7 +138,7 @@ func TestSemaphore_LimitsTheNumberOfHolders(t *testing.T) {
 	})
 }
 
-func TestElection_NextLeaderFollows(t *testing.T) {
+func TestElection_NextCandidateTakesOver(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		db := open(t)
@@ -176,7 +176,7 @@ func TestElection_NextLeaderFollows(t *testing.T) {
 // A holder that has been killed, or paused for longer than its TTL, stops renewing its locks. The
 // test simulates this by closing the holder's client. Its semaphore permit and its leadership must
 // pass to another client, but only after the old holder's contexts have been canceled.
-func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
+func TestLeases_DeadHolderLosesPermitAndLeadership(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		addr := vegadbtest.Start(t).Addr()

@@ -186,7 +186,7 @@ func (n *Node) open() error {
 		ConfirmNodes:    confirmNodes,
 		Sentinel:        sentinel,
 		Removal:         n.removal,
-		ProofAge:        n.node.Status().ProofAge,
+		SinceLastProbe:  n.node.Status().SinceLastProbe,
 		Shutdown:        n.cfg.OnShutdown,
 		SettingsChanged: n.cfg.OnSettings,
 		RewriteSettings: n.cfg.OnRewrite,
@@ -274,7 +274,7 @@ func (n *Node) load(ctx context.Context) {
 	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys,
 		"took", time.Since(began).Round(time.Millisecond))
 	if !n.cfg.simulated() {
-		front := status.FrontEnd{Paused: n.server.Paused, BufferRefusals: &n.server.BufferRefusals}
+		front := status.FrontEnd{Paused: n.server.Paused, BufferRejections: &n.server.BufferRejections}
 		n.watchers.Go(func() { n.node.Status().WatchWrites(ctx, front, n.logger) })
 	}
 	n.servesPeers.Store(true)
@@ -283,7 +283,7 @@ func (n *Node) load(ctx context.Context) {
 		return
 	}
 	if n.cfg.Import != "" {
-		n.logUsersOfImport()
+		n.logUsersAfterImport()
 	}
 	close(n.ready)
 }
@@ -327,7 +327,7 @@ func (n *Node) awaitUsers(ctx context.Context) error {
 
 // logUsersAfterImport logs which users can access the imported data. An import does not include
 // users, so data that was password-protected at its source could otherwise be exposed unnoticed.
-func (n *Node) logUsersOfImport() {
+func (n *Node) logUsersAfterImport() {
 	users, open := n.users.Summary()
 	n.logger.Info("users are not imported; the users configured for this node apply", "users", users)
 	if open {

@@ -69,14 +69,14 @@ func (n *Node) newArchiver() archiver {
 
 // openArchive opens an archive location, which is either a local directory or an object storage
 // URL.
-func (c *Config) openArchive(ctx context.Context, place string) (backup.Folder, error) {
+func (c *Config) openArchive(ctx context.Context, location string) (backup.Folder, error) {
 	switch {
-	case !backup.IsObjectURL(place):
-		return backup.Local(vfs.OS(), place), nil
+	case !backup.IsObjectURL(location):
+		return backup.Local(vfs.OS(), location), nil
 	case c.ObjectStore == nil:
 		return nil, errNoObjectStore
 	}
-	return c.ObjectStore(ctx, place)
+	return c.ObjectStore(ctx, location)
 }
 
 // archiveFacts returns the archive statistics, or nil if the cluster has no archive.

@@ -24,7 +24,7 @@ func (n *Node) newConsole() *console.Console {
 	o := console.Options{
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
 		Backup: n.backup, HotKeys: n.server.HotKeys, SlowRequests: n.server.SlowRequests, Logger: n.logger,
-		AskPeers: n.askPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
+		AskPeers: n.queryPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
 		ScanMemory: n.scanMemory, ErrorTexts: n.server.Counters.ErrorTexts,
 	}
 	if !n.cfg.InMemory {
@@ -55,7 +55,7 @@ func (n *Node) keyHistory(ctx context.Context, database int, key []byte) (any, e
 
 // queryPeers sends a peers.CallReport request to all other nodes and returns their replies, keyed
 // by node ID.
-func (n *Node) askPeers(ctx context.Context, request []byte) map[string][]byte {
+func (n *Node) queryPeers(ctx context.Context, request []byte) map[string][]byte {
 	replies := map[string][]byte{}
 	if !n.users.Known() {
 		// Until the users are loaded, the caller is unauthenticated and must not see data such as
@@ -75,7 +75,7 @@ func (n *Node) report(_ context.Context, request []byte) ([]byte, error) {
 	select {
 	case <-n.ready:
 		// The peer port opens before the console is created, so reply only once the node is ready.
-		if string(request) == askForSlow {
+		if string(request) == slowRequestsQuery {
 			return json.Marshal(n.ownSlowRequests())
 		}
 		if n.console != nil {

@@ -41,7 +41,7 @@ func (n *Node) Facts() stats.Facts {
 	f.Node.Version = version.Build()
 	f.Node.Addr = srv.Addr
 	f.Node.Name = n.name
-	f.Node.UsersFileRefused = n.users.Known() && n.users.Problem() != ""
+	f.Node.UsersFileRejected = n.users.Known() && n.users.Problem() != ""
 	f.Archive = n.archiveFacts()
 	f.Server = srv.Server
 	// Resident memory varies between runs, and simulations must be deterministic.

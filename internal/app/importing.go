@@ -29,25 +29,25 @@ func (c *Config) checkImport() error {
 // an archive, and can be stored locally or in object storage. A directory is tried first as a
 // backup and then as an archive.
 func (c *Config) openImport(ctx context.Context) (from importer.Source, err error) {
-	place := c.Import
-	dir := backup.Local(vfs.OS(), filepath.Dir(place))
+	location := c.Import
+	dir := backup.Local(vfs.OS(), filepath.Dir(location))
 	// name is the file to import from dir. It is empty if dir itself is the source.
-	name := filepath.Base(place)
-	if backup.IsObjectURL(place) {
-		dir, name, err = c.splitObjectURL(ctx, place)
+	name := filepath.Base(location)
+	if backup.IsObjectURL(location) {
+		dir, name, err = c.splitObjectURL(ctx, location)
 		if err != nil {
 			return from, err
 		}
-	} else if info, err := os.Stat(place); err == nil && info.IsDir() {
-		dir = backup.Local(vfs.OS(), place)
+	} else if info, err := os.Stat(location); err == nil && info.IsDir() {
+		dir = backup.Local(vfs.OS(), location)
 		name = ""
 	}
 	if name != "" {
 		if rdb.HasAppendOnlyName(name) {
-			return from, fmt.Errorf("%s: %w", place, rdb.ErrAppendOnly)
+			return from, fmt.Errorf("%s: %w", location, rdb.ErrAppendOnly)
 		}
 		f, err := dir.Open(name)
-		if !backup.IsObjectURL(place) || !errors.Is(err, os.ErrNotExist) {
+		if !backup.IsObjectURL(location) || !errors.Is(err, os.ErrNotExist) {
 			return importer.Source{File: f}, err
 		}
 		// A URL can name either an object or a prefix. No such object exists, so treat it as a

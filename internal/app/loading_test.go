@@ -125,7 +125,7 @@ func (n *startingNode) dial(addr net.Addr) *redis.Conn {
 // While a node is recovering, the test sends every command, native operation and HTTP request to
 // every port. Requests that need data must fail with LOADING, and no reply may reveal a stored
 // value.
-func TestLoading_NoRequestAtAnyPortReachesTheData(t *testing.T) {
+func TestLoading_NoPortServesDataDuringRecovery(t *testing.T) {
 	for _, peerAddr := range []string{config.PeerNone, "127.0.0.1:0"} {
 		for _, password := range []string{"", "secret"} {
 			t.Run(fmt.Sprintf("peer address %s, password %q", peerAddr, password), func(t *testing.T) {

@@ -14,14 +14,14 @@ import (
 
 // maxProxyRequests is the maximum number of forwarded client requests that can be waiting for other
 // nodes.
-const proxyRequests = 1 << 16
+const maxProxyRequests = 1 << 16
 
 // newProxy creates the proxy through which this node forwards requests to other nodes. The proxy
 // connects lazily, when the first request needs to be forwarded.
 func (n *Node) newProxy(version *clusterversion.Gate) *proxy.Cluster {
 	return proxy.New(proxy.Options{
 		CurrentTimeout: func() time.Duration { return n.Settings().ProxyTimeout },
-		MaxRequests:    proxyRequests, Logger: n.logger, Removal: n.removal,
+		MaxRequests:    maxProxyRequests, Logger: n.logger, Removal: n.removal,
 		Version: version,
 		Open: func(ctx context.Context) (proxy.Client, error) {
 			return proxy.Dial(ctx, client.Options{

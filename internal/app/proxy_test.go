@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-func TestProxy_UsesTheTimeoutOfTheSettings(t *testing.T) {
+func TestProxy_UsesConfiguredTimeout(t *testing.T) {
 	n := &Node{cfg: Config{Server: config.Default(), Logger: slog.New(slog.DiscardHandler)}}
 	n.cfg.ProxyTimeout = time.Minute
 	n.live = config.NewLive(n.cfg.Server)

@@ -179,7 +179,7 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 // A router must reply LOADING for as long as it cannot read the cluster's users, which requires
 // logging in as an administrator. It must also close the connections of removed users, and resume
 // serving when its own permissions are restored.
-func TestAuth_RouterHasTheUsersOfTheClusterOrDoesNotServe(t *testing.T) {
+func TestAuth_RouterServesOnlyWhenItCanReadClusterUsers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		path := usersFile(t)
 		r, node := guardedRouter(t, path)
@@ -332,7 +332,7 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 	}
 }
 
-func TestAuth_SettingsThatNameBadFilesAreRefused(t *testing.T) {
+func TestAuth_InvalidRouterSettingsAreRejected(t *testing.T) {
 	empty := filepath.Join(t.TempDir(), "empty")
 	if err := os.WriteFile(empty, []byte("\nsecret"), 0o600); err != nil {
 		t.Fatal(err)

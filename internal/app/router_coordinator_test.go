@@ -15,7 +15,7 @@ import (
 
 // The router forwards a multi-key command as a single request. Only a write that spans partitions
 // is addressed to the coordinator; reads and single-partition writes are not.
-func TestMultiKeyCommands_TravelWholeAndOnlyWritesGoToTheCoordinator(t *testing.T) {
+func TestMultiKeyCommands_OnlyCrossPartitionWritesUseCoordinator(t *testing.T) {
 	f := newFakeProxyClient(t)
 	c := startRouter(t, f).dial()
 	a := f.keyIn(3, 0)
@@ -30,7 +30,7 @@ func TestMultiKeyCommands_TravelWholeAndOnlyWritesGoToTheCoordinator(t *testing.
 	for _, req := range f.requests {
 		across = append(across, req.OpFlags&wire.CommandAcross != 0)
 	}
-	if got := fmt.Sprint(across, f.turned.Load()); got != "[true false false] 0" {
+	if got := fmt.Sprint(across, f.redirects.Load()); got != "[true false false] 0" {
 		t.Errorf("coordinator flags and redirect count = %s, want [true false false] 0", got)
 	}
 }
@@ -43,7 +43,7 @@ func TestMultiKeyCommands_GoToTheCoordinatorIfASplitHasSeparatedTheirKeys(t *tes
 	c := startRouter(t, f).dial()
 	c.Want("+OK", "MSET a 1 b 2 foo 3")
 	c.Want([]any{"1", "2", "3"}, "MGET a b foo")
-	if n := f.turned.Load(); n != 1 {
+	if n := f.redirects.Load(); n != 1 {
 		t.Errorf("got %d redirects to the coordinator, want 1", n)
 	}
 }
@@ -73,10 +73,10 @@ func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) 
 		}
 	}
 	c.Want(want.String(), "GET k")
-	before := f.turned.Load()
+	before := f.redirects.Load()
 	c.Want(1, "EVAL "+crossPartitionScript+" 1 other x")
-	if before == 0 || f.turned.Load() != before {
+	if before == 0 || f.redirects.Load() != before {
 		t.Errorf("got %d redirects during the pipeline and %d afterward for the same script, want at least 1 and 0",
-			before, f.turned.Load()-before)
+			before, f.redirects.Load()-before)
 	}
 }

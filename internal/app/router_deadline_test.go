@@ -16,7 +16,7 @@ import (
 // A node cannot tell when a router's client disconnects, so only a time limit can abort a script
 // that loops forever. The router must cap that limit at request-timeout, even if the client's
 // deadline is later.
-func TestScript_OfANativeClientGetsRequestTimeoutAtMost(t *testing.T) {
+func TestScript_NativeClientDeadlineIsCappedAtRequestTimeout(t *testing.T) {
 	const timeout = time.Minute
 	f := newFakeProxyClient(t)
 	left := make(chan time.Duration, 1)

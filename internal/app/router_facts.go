@@ -49,7 +49,7 @@ func (r *Router) State() stats.State {
 		s.What = "waiting for the cluster's users; see the log for details"
 	} else if address := r.proxy.UnreachableLeader(); address != "" {
 		s.Reason = "this router cannot reach the node at " + address + ", which leads a partition"
-	} else if r.proxy.ProofAge() > nodeapi.CutOffAfter {
+	} else if r.proxy.SinceLastProbe() > nodeapi.IsolatedAfter {
 		s.Reason = "this router is isolated: it cannot reach any partition leader; see vega-client cluster status"
 	}
 	s.Ready = s.What == "" && s.Reason == ""

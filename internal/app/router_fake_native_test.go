@@ -39,7 +39,7 @@ func (f *fakeProxyClient) native(partition int, req *wire.Request, reply *wire.R
 				reply.Body = body
 				return err
 			}
-			status, version, value := f.one(partition, wire.OpGet, 0, key)
+			status, version, value := f.executeOp(partition, wire.OpGet, 0, key)
 			body = wire.AppendItem(body, status, version, value)
 		}
 	case wire.OpWriteBatch:
@@ -56,11 +56,11 @@ func (f *fakeProxyClient) native(partition int, req *wire.Request, reply *wire.R
 				reply.Body = body
 				return err
 			}
-			status, version, value := f.one(partition, item.Op, item.OpFlags, item.Body)
+			status, version, value := f.executeOp(partition, item.Op, item.OpFlags, item.Body)
 			body = wire.AppendItem(body, status, version, value)
 		}
 	}
-	reply.Status, reply.Version, reply.Body = f.one(partition, req.Op, req.OpFlags, req.Body)
+	reply.Status, reply.Version, reply.Body = f.executeOp(partition, req.Op, req.OpFlags, req.Body)
 	if reply.Version != 0 {
 		reply.Flags |= wire.ReplyVersion
 	}
@@ -68,7 +68,7 @@ func (f *fakeProxyClient) native(partition int, req *wire.Request, reply *wire.R
 }
 
 // executeOp executes a single-key native operation. f.mu must be held.
-func (f *fakeProxyClient) one(
+func (f *fakeProxyClient) executeOp(
 	partition int, op wire.Op, flags uint8, body []byte,
 ) (status wire.Status, version uint64, out []byte) {
 	lim := wire.DefaultLimits()

@@ -58,7 +58,7 @@ type testRouter struct {
 	log *logBuffer
 	// aborted is set by tests that close the router with requests still in flight. It skips the
 	// final check that the router's counters have returned to zero.
-	cutOff bool
+	aborted bool
 }
 
 // startRouter starts a router on a free loopback port in front of the fake cluster b, and waits for
@@ -106,7 +106,7 @@ func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*co
 		if err := r.Close(ctx); err != nil {
 			t.Errorf("Close() = %v, want nil", err)
 		}
-		if tr.cutOff {
+		if tr.aborted {
 			return
 		}
 		if n := r.Server().Stats().InFlight; n != 0 {

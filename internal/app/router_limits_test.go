@@ -146,7 +146,7 @@ func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 
 // A run of small replies lets the connection's request window grow. When many large replies then
 // arrive together, they exceed output-limit and the router must close the connection.
-func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
+func TestLimits_ExceedingOutputLimitClosesConnection(t *testing.T) {
 	t.Parallel()
 	f := newFakeProxyClient(t)
 	sent := largeValues(f, 60)
@@ -238,7 +238,7 @@ func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 	if got := other.Next(); got != "PONG" {
 		t.Errorf("PING on another connection = %q, want PONG", got)
 	}
-	if n := f.most.Load(); n > 3 {
+	if n := f.maxRunning.Load(); n > 3 {
 		t.Errorf("peak concurrent requests = %d, want at most 3", n)
 	}
 	close(b.release)
@@ -246,7 +246,7 @@ func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 		greedy.Next()
 	}
 	other.Next()
-	if n := f.most.Load(); n > 3 {
+	if n := f.maxRunning.Load(); n > 3 {
 		t.Errorf("peak concurrent requests = %d, want at most 3", n)
 	}
 }
@@ -285,7 +285,7 @@ func TestLimits_ResetConnectionFinishesItsCommands(t *testing.T) {
 	r.dial().Want("last", "GET k")
 }
 
-func TestClose_AnswersRequestsInFlightAndAcceptsNoMore(t *testing.T) {
+func TestClose_DrainsInFlightRequestsAndStopsAccepting(t *testing.T) {
 	t.Parallel()
 	f := newFakeProxyClient(t)
 	b := newBlocker()
@@ -338,6 +338,6 @@ func TestClose_DoesNotWaitForever(t *testing.T) {
 	if err := r.Close(ctx); err == nil {
 		t.Error("Close() = nil with a request still in flight, want an error")
 	}
-	r.cutOff = true
+	r.aborted = true
 	c.WantClosed()
 }

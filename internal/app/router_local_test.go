@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
+func TestRouter_HandlesKeylessCommandsLocally(t *testing.T) {
 	f := newFakeProxyClient(t)
 	r := startRouter(t, f)
 	c := r.dial()
@@ -64,7 +64,7 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 
 // The router must reply to every command in the table, if only with an error. This catches newly
 // added commands that the router does not handle.
-func TestRouter_EveryCommandIsAnsweredOrRefused(t *testing.T) {
+func TestRouter_RepliesToEveryCommand(t *testing.T) {
 	r := startRouter(t, newFakeProxyClient(t))
 	args := func(s *command.Spec) string {
 		words := strings.ToUpper(strings.ReplaceAll(s.FullName(), "|", " "))
@@ -107,7 +107,7 @@ func TestRouter_ListingsIncludeAPartitionThatWasJustSplitOff(t *testing.T) {
 	c.Want([]any{"0", []any{"a"}}, "SCAN 0")
 }
 
-func TestScan_FindsEveryKeyOnceAndOnlyThose(t *testing.T) {
+func TestScan_ReturnsEachMatchingKeyOnce(t *testing.T) {
 	f := newFakeProxyClient(t)
 	for i := range 500 {
 		f.data[fmt.Sprintf("user:%d", i)] = "x"
@@ -154,7 +154,7 @@ func TestScan_FindsEveryKeyOnceAndOnlyThose(t *testing.T) {
 	c.Want("-ERR syntax error", "FLUSHDB later")
 }
 
-func TestRouter_ListingThatIsTooLongIsRefused(t *testing.T) {
+func TestRouter_RejectsKeysReplyAboveOutputLimit(t *testing.T) {
 	f := newFakeProxyClient(t)
 	for i := range 3000 {
 		f.data[fmt.Sprintf("%s%d", strings.Repeat("k", 40), i)] = ""
@@ -212,7 +212,7 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 // A pipeline often writes data and then notifies a consumer with a push or a message. If the write
 // times out, those notifications must be skipped, even in other partitions, because they could
 // refer to data that does not exist.
-func TestRouter_HandsOverNoWorkAfterAWriteHasTimedOut(t *testing.T) {
+func TestRouter_SkipsPushesAndPublishesAfterWriteTimeout(t *testing.T) {
 	f := newFakeProxyClient(t)
 	job := f.keyIn(0, 0)
 	newBlocker().on(f, func(args []string) bool { return slices.Contains(args, job) })

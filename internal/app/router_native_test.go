@@ -21,7 +21,7 @@ import (
 
 // nativeConn is a raw native protocol connection. It bypasses the client library, so that tests can
 // control and inspect individual frames.
-type frames struct {
+type nativeConn struct {
 	t testing.TB
 	net.Conn
 	buf   []byte
@@ -29,9 +29,9 @@ type frames struct {
 }
 
 // native opens a native protocol connection to the router and performs the handshake.
-func (r *testRouter) native() *frames {
+func (r *testRouter) native() *nativeConn {
 	r.t.Helper()
-	c := &frames{t: r.t, Conn: r.dial().Conn}
+	c := &nativeConn{t: r.t, Conn: r.dial().Conn}
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: wire.FeaturePush | wire.FeatureSessions, ClientName: "frames"}
 	c.Write(hello.Append(nil))
 	for {
@@ -46,11 +46,11 @@ func (r *testRouter) native() *frames {
 			c.buf = c.buf[n:]
 			return c
 		}
-		c.more()
+		c.fill()
 	}
 }
 
-func (c *frames) more() {
+func (c *nativeConn) fill() {
 	c.t.Helper()
 	buf := make([]byte, 64<<10)
 	n, err := c.Read(buf)
@@ -60,7 +60,7 @@ func (c *frames) more() {
 	c.buf = append(c.buf, buf[:n]...)
 }
 
-func (c *frames) send(requests ...wire.Request) {
+func (c *nativeConn) send(requests ...wire.Request) {
 	ordering.Add(1)
 	c.t.Helper()
 	var out []byte
@@ -72,7 +72,7 @@ func (c *frames) send(requests ...wire.Request) {
 	}
 }
 
-func (c *frames) reply() wire.Response {
+func (c *nativeConn) reply() wire.Response {
 	defer ordering.Add(1)
 	c.t.Helper()
 	for {
@@ -88,11 +88,11 @@ func (c *frames) reply() wire.Response {
 			c.buf = c.buf[n:]
 			return r
 		}
-		c.more()
+		c.fill()
 	}
 }
 
-func (c *frames) ask(r wire.Request) wire.Response {
+func (c *nativeConn) roundTrip(r wire.Request) wire.Response {
 	c.t.Helper()
 	c.send(r)
 	return c.reply()
@@ -107,7 +107,7 @@ func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 4096 || int64(h.TimeMs) < before || h.ServerVersion != vegadb.Build() {
 		t.Errorf("server hello = %+v, want the cluster's ID and limits and the router's ID, time and build", h)
 	}
-	if c := r.native(); c.ask(wire.Request{Op: wire.OpPing, ID: 3, Body: []byte("x")}).ID != 3 {
+	if c := r.native(); c.roundTrip(wire.Request{Op: wire.OpPing, ID: 3, Body: []byte("x")}).ID != 3 {
 		t.Error("the PING reply's ID does not match the request's ID")
 	}
 	without := startRouter(t, nil)
@@ -137,7 +137,7 @@ func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 		Session: wire.SessionID{9, 8, 7}, Sequence: 41, Acknowledged: 40,
 		Body: wire.AppendIncrement(nil, wire.WriteTTL, "n", 5, 1000),
 	}
-	got := c.ask(want)
+	got := c.roundTrip(want)
 	if got.ID != 99 || got.Status != wire.OK || got.Version == 0 || got.Term == 0 || got.Index == 0 || got.SyncNs != 3 ||
 		got.Flags != wire.ReplyVersion|wire.ReplyReceipt|wire.ReplyIndex|wire.ReplyTiming {
 		t.Errorf("reply = %+v, want OK with ID 99, a version, a receipt and timings", got)
@@ -160,7 +160,7 @@ func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 	}
 }
 
-func TestNative_EveryNativeOperationIsAnswered(t *testing.T) {
+func TestNative_RepliesToEveryOperation(t *testing.T) {
 	f := newFakeProxyClient(t)
 	r := startRouter(t, f)
 	c := r.native()
@@ -212,19 +212,19 @@ func TestNative_EveryNativeOperationIsAnswered(t *testing.T) {
 		{wire.Request{Op: wire.OpCount}, wire.OK, string(wire.AppendInt(nil, 0))},
 	} {
 		tc.req.ID = uint32(i + 1)
-		got := c.ask(tc.req)
+		got := c.roundTrip(tc.req)
 		if got.ID != tc.req.ID || got.Status != tc.status || string(got.Body) != tc.body {
 			t.Errorf("case %d (%v): reply has ID %d, status %v, body %q; want status %v, body %q",
 				i, tc.req.Op, got.ID, got.Status, got.Body, tc.status, tc.body)
 		}
 	}
-	topology := c.ask(wire.Request{Op: wire.OpTopology})
+	topology := c.roundTrip(wire.Request{Op: wire.OpTopology})
 	var shown wire.Topology
 	if err := shown.Decode(topology.Body); err != nil || len(shown.Nodes) != 1 || shown.Nodes[0].Address != r.Addr() || len(shown.Partitions) != 16 || shown.ClusterID != "fake" {
 		t.Errorf(`TOPOLOGY: error %v, topology %+v; want cluster "fake" with 16 partitions and the router `+
 			"as its only node", err, shown)
 	}
-	if stats := c.ask(wire.Request{Op: wire.OpStats}); !strings.Contains(string(stats.Body), `"partitions":16`) {
+	if stats := c.roundTrip(wire.Request{Op: wire.OpStats}); !strings.Contains(string(stats.Body), `"partitions":16`) {
 		t.Errorf("STATS = %s, want it to report 16 partitions", stats.Body)
 	}
 }
@@ -278,7 +278,7 @@ func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 		Op: wire.OpWriteBatch, Flags: wire.FlagSession | wire.FlagReceipt, ID: 5,
 		Session: wire.SessionID{1}, Sequence: 3, Acknowledged: 2, Body: batchOf(keys),
 	}
-	reply := c.ask(req)
+	reply := c.roundTrip(req)
 	results := items(t, reply)
 	if reply.ID != 5 || len(results) != 40 || reply.Flags != wire.ReplyReceipt || reply.Durability != wire.DurabilityAlways || reply.Term != 0 {
 		t.Fatalf("WRITEBATCH reply = %+v with %d items, want ID 5, 40 items and a receipt without a term",
@@ -306,7 +306,7 @@ func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 		get = wire.AppendSized(get, k)
 	}
 	wire.FinishBatch(get, 0, 41)
-	for i, r := range items(t, c.ask(wire.Request{Op: wire.OpGetBatch, ID: 6, Body: get})) {
+	for i, r := range items(t, c.roundTrip(wire.Request{Op: wire.OpGetBatch, ID: 6, Body: get})) {
 		switch {
 		case i == 40 && r.Status == wire.NotFound:
 		case i < 40 && r.Status == wire.OK && string(r.Body) == fmt.Sprint(i):
@@ -321,7 +321,7 @@ func TestNative_BatchOfOnePartitionIsNotSplit(t *testing.T) {
 	r := startRouter(t, f)
 	c := r.native()
 	body := batchOf([]string{f.keyIn(3, 0), f.keyIn(3, 1)})
-	reply := c.ask(wire.Request{Op: wire.OpWriteBatch, Flags: wire.FlagReceipt, Body: body})
+	reply := c.roundTrip(wire.Request{Op: wire.OpWriteBatch, Flags: wire.FlagReceipt, Body: body})
 	if len(items(t, reply)) != 2 || reply.Index != 1003 || reply.Term != 4 {
 		t.Errorf("WriteBatch = %+v, want 2 items, index 1003 and term 4", reply)
 	}
@@ -334,7 +334,7 @@ func TestNative_BatchOfOnePartitionIsNotSplit(t *testing.T) {
 
 // If one part of a split batch fails, its items report that part's status. If every part fails, the
 // whole request fails.
-func TestNative_PartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
+func TestNative_ItemsReportTheStatusOfTheirFailedPart(t *testing.T) {
 	f := newFakeProxyClient(t)
 	failing := map[int]bool{2: true}
 	f.before = func(_ context.Context, partition int, _ *wire.Request, reply *wire.Response) (bool, error) {
@@ -347,14 +347,14 @@ func TestNative_PartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
 	}
 	c := startRouter(t, f).native()
 	body := batchOf([]string{f.keyIn(1, 0), f.keyIn(2, 0), f.keyIn(1, 1), f.keyIn(2, 1)})
-	got := items(t, c.ask(wire.Request{Op: wire.OpWriteBatch, Body: body}))
+	got := items(t, c.roundTrip(wire.Request{Op: wire.OpWriteBatch, Body: body}))
 	for i, want := range []wire.Status{wire.OK, wire.UnknownOutcome, wire.OK, wire.UnknownOutcome} {
 		if got[i].Status != want {
 			t.Errorf("item %d has status %v, want %v", i, got[i].Status, want)
 		}
 	}
 	failing[1] = true
-	if r := c.ask(wire.Request{Op: wire.OpWriteBatch, Body: body}); r.Status != wire.UnknownOutcome || string(r.Body) != wire.UnknownText("who knows") {
+	if r := c.roundTrip(wire.Request{Op: wire.OpWriteBatch, Body: body}); r.Status != wire.UnknownOutcome || string(r.Body) != wire.UnknownText("who knows") {
 		t.Errorf("reply when all parts fail = %+v, want UNKNOWN_OUTCOME with the cluster's message", r)
 	}
 }
@@ -368,12 +368,12 @@ func TestNative_NotLeaderNeverReachesAClient(t *testing.T) {
 		return true, nil
 	}
 	c := startRouter(t, f).native()
-	if r := c.ask(wire.Request{Op: wire.OpGet, Body: []byte("k")}); r.Status != wire.Unavailable || r.Flags != 0 {
+	if r := c.roundTrip(wire.Request{Op: wire.OpGet, Body: []byte("k")}); r.Status != wire.Unavailable || r.Flags != 0 {
 		t.Errorf("Get = %+v, want UNAVAILABLE without flags", r)
 	}
 }
 
-func TestNative_SlowNativeRequestHoldsUpNoOther(t *testing.T) {
+func TestNative_SlowRequestDoesNotBlockOthers(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "PUT" })
@@ -389,18 +389,18 @@ func TestNative_SlowNativeRequestHoldsUpNoOther(t *testing.T) {
 	}
 }
 
-func TestNative_DeadlineEndsAWrite(t *testing.T) {
+func TestNative_RequestTimesOutAtItsDeadline(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
 	c := startRouter(t, f).native()
-	r := c.ask(wire.Request{Op: wire.OpGet, Flags: wire.FlagDeadline, DeadlineMs: 20, Body: []byte("k")})
+	r := c.roundTrip(wire.Request{Op: wire.OpGet, Flags: wire.FlagDeadline, DeadlineMs: 20, Body: []byte("k")})
 	if r.Status != wire.Timeout {
 		t.Errorf("a request with a deadline of 20 ms = %+v, want TIMEOUT", r)
 	}
 }
 
-func TestNative_OversizedFrameEndsTheConnection(t *testing.T) {
+func TestNative_OversizedFrameClosesConnection(t *testing.T) {
 	r := startRouter(t, newFakeProxyClient(t))
 	c := r.native()
 	c.Write([]byte{0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0})
@@ -413,7 +413,7 @@ func TestNative_OversizedFrameEndsTheConnection(t *testing.T) {
 	r.wantClosedFor(metrics.ClosedProtocolError)
 }
 
-func TestNative_ReplyThatFitsNoFrameIsRefused(t *testing.T) {
+func TestNative_OversizedReplyBecomesAnError(t *testing.T) {
 	t.Parallel()
 	f := newFakeProxyClient(t)
 	for i := range 3 {
@@ -425,7 +425,7 @@ func TestNative_ReplyThatFitsNoFrameIsRefused(t *testing.T) {
 		get = wire.AppendSized(get, f.keyIn(i, 0))
 	}
 	wire.FinishBatch(get, 0, 3)
-	if r := c.ask(wire.Request{Op: wire.OpGetBatch, Body: get}); r.Status != wire.TooLarge {
+	if r := c.roundTrip(wire.Request{Op: wire.OpGetBatch, Body: get}); r.Status != wire.TooLarge {
 		t.Errorf("GetBatch = %v %q, want TOO_LARGE", r.Status, r.Body)
 	}
 }

@@ -170,7 +170,7 @@ func TestPipeline_RepliesAsIfExecutedInOrder(t *testing.T) {
 					t.Fatalf("reply %d to %q = %q, want %q", i, commands[i], got, reply)
 				}
 			}
-			overlapped = overlapped || f.most.Load() > 1
+			overlapped = overlapped || f.maxRunning.Load() > 1
 		})
 	}
 	if !overlapped {
@@ -222,7 +222,7 @@ func (b *blocker) wait(t testing.TB) {
 	}
 }
 
-func TestPipeline_SlowPartitionHoldsUpNoOther(t *testing.T) {
+func TestPipeline_SlowPartitionDoesNotBlockOthers(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[1] == "slow" && args[0] == "SET" })
@@ -371,7 +371,7 @@ func TestPipeline_LongPipelineIsProcessedInParts(t *testing.T) {
 			t.Fatalf("reply %d = %q, want OK", i, got)
 		}
 	}
-	if most := f.most.Load(); most > 1024 {
+	if most := f.maxRunning.Load(); most > 1024 {
 		t.Errorf("one connection had %d requests in flight, want at most %d", most, 1024)
 	}
 }

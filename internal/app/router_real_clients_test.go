@@ -118,7 +118,7 @@ func testGoClient(t *testing.T, r *testRouter) {
 // exerciseGoClient makes one call of every kind and returns a description of each result.
 func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 	ctx := t.Context()
-	say := func(what string, err error, values ...any) {
+	record := func(what string, err error, values ...any) {
 		line := what + ":"
 		for _, v := range values {
 			line += fmt.Sprintf(" %v", v)
@@ -132,33 +132,33 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 		out = append(out, line)
 	}
 	version, err := c.Put(ctx, "a", []byte("1"), client.WithTTL(time.Hour))
-	say("put", err, version > 0)
+	record("put", err, version > 0)
 	value, err := c.Get(ctx, "a")
-	say("get", err, string(value))
+	record("get", err, string(value))
 	_, err = c.Get(ctx, "absent")
-	say("get absent", err)
+	record("get absent", err)
 	_, err = c.Put(ctx, "a", []byte("2"), client.IfAbsent())
-	say("put if absent", err)
+	record("put if absent", err)
 	_, err = c.CompareAndPut(ctx, "a", version+1_000_000, []byte("2"))
-	say("compare wrong", err)
+	record("compare wrong", err)
 	newer, err := c.CompareAndPut(ctx, "a", version, []byte("2"))
-	say("compare right", err, newer > version)
+	record("compare right", err, newer > version)
 	entry, err := c.GetEntry(ctx, "a")
-	say("entry", err, entry.Key, string(entry.Value), entry.Version == newer, entry.ExpiresAt.IsZero())
+	record("entry", err, entry.Key, string(entry.Value), entry.Version == newer, entry.ExpiresAt.IsZero())
 	var receipt client.Receipt
 	var before client.Previous
 	_, err = c.Put(ctx, "a", []byte("3"), client.WithPrevious(&before), client.WithReceipt(&receipt))
-	say("previous", err, before.Found, string(before.Value), receipt.Version > newer, receipt.Term > 0)
+	record("previous", err, before.Found, string(before.Value), receipt.Version > newer, receipt.Term > 0)
 	n, err := c.Increment(ctx, "n", 5)
-	say("increment", err, n)
+	record("increment", err, n)
 	_, err = c.Increment(ctx, "word", 1)
-	say("increment", err)
+	record("increment", err)
 	version, err = c.Expire(ctx, "n", time.Hour)
-	say("expire", err, version > 0)
+	record("expire", err, version > 0)
 	version, err = c.Expire(ctx, "absent", time.Hour)
-	say("expire absent", err, version > 0)
+	record("expire absent", err, version > 0)
 	version, err = c.Persist(ctx, "n")
-	say("persist", err, version > 0)
+	record("persist", err, version > 0)
 	var b client.Batch
 	for i := range 50 {
 		b.Put(fmt.Sprintf("batch:%d", i), fmt.Append(nil, i))
@@ -166,45 +166,45 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 	b.Increment("n", 2)
 	b.Delete("absent")
 	results, err := c.Batch(ctx, &b)
-	say("batch", err, len(results))
+	record("batch", err, len(results))
 	for i, r := range results {
-		say(fmt.Sprint("item ", i), r.Err(), r.Int, r.Version > 0)
+		record(fmt.Sprint("item ", i), r.Err(), r.Int, r.Version > 0)
 	}
 	var keys []string
 	for i := range 60 {
 		keys = append(keys, fmt.Sprintf("batch:%d", i))
 	}
 	results, err = c.GetBatch(ctx, keys)
-	say("get batch", err, len(results))
+	record("get batch", err, len(results))
 	for i, r := range results {
-		say(fmt.Sprint("item ", i), r.Err(), string(r.Value))
+		record(fmt.Sprint("item ", i), r.Err(), string(r.Value))
 	}
 	var found []string
 	for e, err := range c.Scan(ctx, client.WithPrefix("batch:"), client.WithPageSize(7)) {
 		if err != nil {
-			say("scan", err)
+			record("scan", err)
 			break
 		}
 		found = append(found, e.Key+"="+string(e.Value))
 	}
 	slices.Sort(found)
-	say("scan", nil, found)
+	record("scan", nil, found)
 	count, err := c.Count(ctx)
-	say("count", err, count)
+	record("count", err, count)
 	reply, err := c.DoRaw(ctx, [][]byte{[]byte("STRLEN"), []byte("a")}, true, 2)
-	say("do", err, string(reply))
+	record("do", err, string(reply))
 	_, err = c.DoRaw(ctx, [][]byte{[]byte("SET"), []byte("a"), []byte("x")}, true, 2)
-	say("do a write as a read", err)
+	record("do a write as a read", err)
 	_, err = c.DoRaw(ctx, [][]byte{[]byte("NONSENSE"), []byte("a")}, true, 2)
-	say("do nonsense", err)
+	record("do nonsense", err)
 	deleted, err := c.Delete(ctx, "a")
-	say("delete", err, deleted)
+	record("delete", err, deleted)
 	topology, err := c.Topology(ctx)
-	say("topology", err, len(topology.Nodes), len(topology.Partitions) > 0)
-	say("flush", c.Flush(ctx))
+	record("topology", err, len(topology.Nodes), len(topology.Partitions) > 0)
+	record("flush", c.Flush(ctx))
 	count, err = c.Count(ctx)
-	say("count", err, count)
-	say("ping", c.Ping(ctx))
+	record("count", err, count)
+	record("ping", c.Ping(ctx))
 	return out
 }
 

@@ -70,7 +70,7 @@ func randomDataCommand(r *rand.Rand) []string {
 
 // testRepliesMatchNode sends the same random pipelines to the router and to a standalone node, and
 // checks that the replies are identical byte for byte.
-func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
+func testRepliesMatchNode(t *testing.T, r *testRouter, proto string) {
 	node := vegadbtest.Start(t)
 	direct := resptest.Dial(t, node.Addr())
 	through := r.dial()

@@ -68,7 +68,7 @@ func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 
 // testScriptsUnknownToNodes pipelines calls to scripts that have been loaded on the router but not
 // yet on any node.
-func testScriptsThatNoNodeKnows(t *testing.T, c redis.UniversalClient) {
+func testScriptsUnknownToNodes(t *testing.T, c redis.UniversalClient) {
 	defer c.Close()
 	ctx := t.Context()
 	// Use several pairs of keys, so that in some rounds the two keys have different leaders.

@@ -53,8 +53,8 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				name string
 				test func(t *testing.T, r *testRouter)
 			}{
-				{"replies match a node, RESP2", func(t *testing.T, r *testRouter) { testRepliesAreThoseOfANode(t, r, "2") }},
-				{"replies match a node, RESP3", func(t *testing.T, r *testRouter) { testRepliesAreThoseOfANode(t, r, "3") }},
+				{"replies match a node, RESP2", func(t *testing.T, r *testRouter) { testRepliesMatchNode(t, r, "2") }},
+				{"replies match a node, RESP3", func(t *testing.T, r *testRouter) { testRepliesMatchNode(t, r, "3") }},
 				{"go-redis works", testGoRedis},
 				{"Go client results match a node", testGoClient},
 				{"session reads see earlier writes", testSessionReads},
@@ -64,7 +64,7 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
 				{"pipelined scripts unknown to the nodes", func(t *testing.T, r *testRouter) {
-					testScriptsThatNoNodeKnows(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
+					testScriptsUnknownToNodes(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
 				{"pipelined scripts sent directly to a node", func(t *testing.T, _ *testRouter) {
 					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: addresses[0], MaxRetries: -1, ReadTimeout: waitLimit}))

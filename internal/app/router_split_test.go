@@ -12,7 +12,7 @@ import (
 
 // The router must translate each failure status from the cluster into an error code that Redis
 // clients understand. Redirects in particular must not reach the client.
-func TestMultiKeyCommands_FailuresOfTheClusterBecomeErrorsThatRedisClientsKnow(t *testing.T) {
+func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var status wire.Status
 	var body string

@@ -84,7 +84,7 @@ func TestBundle_ShortCommandsOfOnePartitionShareRequests(t *testing.T) {
 	}
 }
 
-func TestBundle_TakesReadsAndWritesThatAlternate(t *testing.T) {
+func TestBundle_CombinesAlternatingReadsAndWrites(t *testing.T) {
 	const n = 1000
 	f := newFakeProxyClient(t)
 	var replies atomic.Int64
@@ -102,7 +102,7 @@ func TestBundle_TakesReadsAndWritesThatAlternate(t *testing.T) {
 	}
 }
 
-func TestBundle_ReadsThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
+func TestBundle_RejectedReadsAreResentSeparately(t *testing.T) {
 	for what, refusal := range map[string]wire.Response{
 		"an invalid read":  {Status: wire.InvalidArgument},
 		"a split":          {Status: request.ErrOnePartition.Status, Body: []byte(request.ErrOnePartition.Text)},
@@ -179,7 +179,7 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 	}
 }
 
-func TestPipeline_WritesThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
+func TestPipeline_RejectedWritesAreResentSeparately(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		args, _ := commandArgs(t, req)
@@ -201,7 +201,7 @@ func TestPipeline_WritesThatAreRefusedTogetherAreResentSeparately(t *testing.T) 
 // The pipeline alternates between large reads and writes, so each command waits for the previous
 // one, and the total time exceeds request-timeout. No command may time out, because time spent
 // behind the connection's own commands does not count.
-func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
+func TestPipeline_QueueingDoesNotCountTowardTimeout(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f := newFakeProxyClient(t)
@@ -220,7 +220,7 @@ func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 	})
 }
 
-func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
+func TestExec_ReturnsNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if args, _ := commandArgs(t, req); args[1] == "version" {
@@ -242,7 +242,7 @@ func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
 
 // The attempts to run later scripts time out while they wait on the node for earlier scripts. The
 // router must retry them instead of reporting the timeout.
-func TestStream_WaitingBehindOwnScriptsUsesNoDeadline(t *testing.T) {
+func TestStream_QueuedScriptsDoNotTimeOut(t *testing.T) {
 	const scripts = 12
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
@@ -293,7 +293,7 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 // The router may send single-partition scripts by way of the coordinator. They do not need it, so
 // if the coordinator is unavailable, they must fall back to their partitions' leaders instead of
 // failing.
-func TestStream_DetourThatFailsEndsAtTheLeaders(t *testing.T) {
+func TestStream_FailedDetourFallsBackToLeaders(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var detours atomic.Int64
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
@@ -321,7 +321,7 @@ func TestStream_DetourThatFailsEndsAtTheLeaders(t *testing.T) {
 // A client may send its writes and disconnect without reading, in which case the first reply causes
 // the connection to be closed. The router must therefore accept all the short writes before it has
 // any reply.
-func TestStream_ShortWritesOfANewConnectionWaitForNoReply(t *testing.T) {
+func TestStream_NewConnectionSendsShortWritesWithoutWaiting(t *testing.T) {
 	const n = 300
 	f := newFakeProxyClient(t)
 	b := newBlocker()

@@ -18,10 +18,10 @@ import (
 // introduce is the router's rawclient.Handshake. It runs on every new connection to a node and
 // fetches that node's latest users before any client request is sent on the connection. See
 // session.Shared.IntroduceRouter for the node's side.
-func (r *Router) introduce(ask func(*wire.Request) ([]byte, error)) error {
+func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 	poll := wire.RouterPoll{RouterID: r.id, UsersRevision: r.users.Newest().Revision}
 	body, _ := json.Marshal(poll) // cannot fail for this type
-	reply, err := ask(&wire.Request{Op: wire.OpRouter, ID: 1, Body: body})
+	reply, err := send(&wire.Request{Op: wire.OpRouter, ID: 1, Body: body})
 	switch status := wire.StatusOf(err); {
 	case status == wire.PermissionDenied:
 		return fmt.Errorf("cluster-user must be an administrator: %w", err)
@@ -93,7 +93,7 @@ func (f *usersFollower) update(ctx context.Context) {
 	level := slog.LevelWarn
 	failure := "cannot confirm the users with the cluster"
 	if errors.Is(err, client.ErrUnauthenticated) || wire.StatusOf(err) == wire.PermissionDenied {
-		f.users.Forget()
+		f.users.Clear()
 		level = slog.LevelError
 		failure = "this router is rejecting all clients: cluster-user must be an administrator"
 	}

@@ -64,7 +64,7 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 				rules = append(rules, map[bool]string{true: "+", false: "-"}[has(spec)]+spec.FullName())
 			}
 			c.change(rules...)
-			ways := c.ways(name)
+			ways := c.interfaces(name)
 			eachRequest(t, "mine", func(spec *command.Spec, args []string, _ bool) {
 				for wayName, send := range ways {
 					if !suite.Long && !containsAny(wayName, "router, script", "client port, MULTI", "client port, native") {
@@ -93,7 +93,7 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 		defer ops.Close()
 		exchange(ops, strings.Fields("MSET r1 public w1 secret other-secret secret s1 public"))
 		c.change(strings.Fields("ACL SETUSER mixed on nopass +@all -@admin %R~r* %W~w? &c? db=0 (+get ~s*)")...)
-		for wayName, send := range c.ways("mixed") {
+		for wayName, send := range c.interfaces("mixed") {
 			for line, allowed := range map[string]bool{
 				"GET r1": true, "SET r1 x": false, "SET w2 x": true, "GET w1": false, "SET w1 x GET": false,
 				"GET s1": true, "MGET r1 s1": false, "PUBLISH c1 m": true, "PUBLISH c12 m": false, "SELECT 1": false,

@@ -13,7 +13,7 @@ import (
 
 // slowRequestsQuery is the body of a peers.CallReport request that asks a node for its
 // wire.SlowRequests.
-const askForSlow = `{"slow_requests":true}`
+const slowRequestsQuery = `{"slow_requests":true}`
 
 // maxSlowReported is the maximum number of requests that a node reports from each of its slow logs.
 const maxSlowReported = 128
@@ -42,7 +42,7 @@ func (n *Node) collectSlow(ctx context.Context) wire.SlowRequests {
 	}
 	self, others := n.node.Status().MemberNames()
 	add(cmp.Or(self, n.name), n.ownSlowRequests())
-	replies := n.askPeers(ctx, []byte(askForSlow))
+	replies := n.queryPeers(ctx, []byte(slowRequestsQuery))
 	for id, name := range others {
 		var report wire.SlowRequests
 		if json.Unmarshal(replies[id], &report) != nil {

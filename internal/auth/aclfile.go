@@ -83,7 +83,7 @@ func (s *Users) fileDialect(settings *config.Server) dialect {
 // it, because any word could be a misplaced password. Other errors are returned unchanged.
 func withoutRule(err error) error {
 	if e, ok := errors.AsType[*RuleError](err); ok {
-		return fmt.Errorf("rule %d: %w", e.Place, e.Err)
+		return fmt.Errorf("rule %d: %w", e.Index, e.Err)
 	}
 	return err
 }

@@ -31,7 +31,7 @@ func (u *User) authorizeBySelectors(spec *command.Spec, args [][]byte, db int) e
 		if u.all || spec.CheckedAs().Flags&command.FlagNoAuth != 0 {
 			continue
 		}
-		if r := u.refusal(spec, args, db); r.reason != permitted {
+		if r := u.bestRejection(spec, args, db); r.reason != permitted {
 			return r.denial(u.Name, spec, args)
 		}
 	}
@@ -40,9 +40,9 @@ func (u *User) authorizeBySelectors(spec *command.Spec, args [][]byte, db int) e
 
 // rejection describes why a selector does not allow a command. The zero value means that the
 // command is allowed.
-type refusal struct {
+type rejection struct {
 	reason Reason
-	place  int    // position among the command's keys or channels
+	index  int    // position among the command's keys or channels
 	object []byte // the offending key, pattern or channel
 	// db is the offending database if reason is NoDatabase. It is AnyDatabase if the error should
 	// name the command instead.
@@ -53,14 +53,14 @@ type refusal struct {
 // bestRejection checks the command against each of the user's selectors. It returns the zero
 // rejection if any selector allows the command. Otherwise it returns the rejection from the
 // selector that came closest to allowing it.
-func (u *User) refusal(spec *command.Spec, args [][]byte, db int) refusal {
-	best := refusal{reason: NoCommand}
+func (u *User) bestRejection(spec *command.Spec, args [][]byte, db int) rejection {
+	best := rejection{reason: NoCommand}
 	for i, s := range u.selectors {
 		r := s.check(spec, args, db)
 		switch {
 		case r.reason == permitted:
 			return r
-		case i == 0, r.reason > best.reason, r.reason == best.reason && r.place > best.place:
+		case i == 0, r.reason > best.reason, r.reason == best.reason && r.index > best.index:
 			best = r
 		}
 	}
@@ -68,7 +68,7 @@ func (u *User) refusal(spec *command.Spec, args [][]byte, db int) refusal {
 }
 
 // denial converts the rejection into the error that is returned to the client.
-func (r refusal) denial(user string, spec *command.Spec, args [][]byte) *Denial {
+func (r rejection) denial(user string, spec *command.Spec, args [][]byte) *Denial {
 	d := &Denial{Reason: r.reason, User: user, Command: spec.CheckedAs().FullName(), Object: string(r.object)}
 	switch {
 	case r.reason == NoDatabase && r.db != AnyDatabase:
@@ -88,44 +88,44 @@ func (r refusal) denial(user string, spec *command.Spec, args [][]byte) *Denial 
 
 // check tests a command against one selector. It checks the databases, the command itself, the keys
 // and the channels, in that order, and returns the first failure.
-func (s *selector) check(spec *command.Spec, args [][]byte, db int) refusal {
+func (s *selector) check(spec *command.Spec, args [][]byte, db int) rejection {
 	var keys command.KeyList
 	// VEGA EXEC and VEGA AS wrap other commands, whose keys are checked separately.
 	if spec.Kind != command.KindEngine || spec.Parent == nil {
 		keys = spec.KeysOf(args)
 	}
 	if s.limitsDatabases {
-		if refused, ok := s.checkDatabases(spec, args, &keys, db); !ok {
-			return refusal{reason: NoDatabase, db: refused}
+		if denied, ok := s.checkDatabases(spec, args, &keys, db); !ok {
+			return rejection{reason: NoDatabase, db: denied}
 		}
 	}
 	if !s.mayRun(spec.CheckedAs(), args) {
-		return refusal{reason: NoCommand}
+		return rejection{reason: NoCommand}
 	}
 	for i := range keys.Len() {
 		if s.reserves(keys.At(i)) {
-			return refusal{reason: NoKey, place: i, object: []byte(database.IndexKeyName)}
+			return rejection{reason: NoKey, index: i, object: []byte(database.IndexKeyName)}
 		}
 	}
 	if !s.allKeys {
 		for i := range keys.Len() {
 			if _, key := database.Split(keys.At(i)); !s.allowsKeyOf(spec, args, i, key) {
-				return refusal{reason: NoKey, place: i, object: key}
+				return rejection{reason: NoKey, index: i, object: key}
 			}
 		}
 		// A SORT pattern can refer to any key, so it requires read access to all keys.
 		if patterns := spec.PatternsOf(args); len(patterns) > 0 && !s.allowsPrefix(nil, UseRead) {
-			return refusal{reason: NoKey, place: keys.Len(), object: patterns[0], sort: true}
+			return rejection{reason: NoKey, index: keys.Len(), object: patterns[0], sort: true}
 		}
 	}
 	if spec.FindChannels != nil {
 		for i, name := range spec.FindChannels(args) {
 			if !s.allowsChannel(name, spec.Tag == command.TagPSubscribe) {
-				return refusal{reason: NoChannel, place: i, object: name}
+				return rejection{reason: NoChannel, index: i, object: name}
 			}
 		}
 	}
-	return refusal{}
+	return rejection{}
 }
 
 // mayRun reports whether the selector allows the command, either outright or with this particular
@@ -147,7 +147,7 @@ func (s *selector) mayRun(spec *command.Spec, args [][]byte) bool {
 // AnyDatabase otherwise.
 func (s *selector) checkDatabases(
 	spec *command.Spec, args [][]byte, keys *command.KeyList, selected int,
-) (refused int, ok bool) {
+) (denied int, ok bool) {
 	for _, arg := range namedDatabases(spec, args) {
 		// Ignore invalid numbers, which the command itself reports.
 		if n, ok := resp.ParseInt(arg); ok && n >= 0 && n < database.Count && !s.allowsDatabase(int(n)) {

@@ -40,12 +40,12 @@ func wantVerdicts(t *testing.T, u *User, verdicts map[string]string) {
 	t.Helper()
 	for line, want := range verdicts {
 		if got := verdict(t, u, line); got != want {
-			t.Errorf("with rules %q, verdict(%q) = %q, want %q", u.rights, line, got, want)
+			t.Errorf("with rules %q, verdict(%q) = %q, want %q", u.perms, line, got, want)
 		}
 	}
 }
 
-func TestAuthorize_DecidesAsRedis(t *testing.T) {
+func TestAuthorize_MatchesRedis(t *testing.T) {
 	for rules, verdicts := range map[string]map[string]string{
 		"": {"GET a": "command get", "PING": "command ping", "AUTH p": "ok", "RESET": "ok"},
 		"+@all %R~r* %W~w* ~b?": {
@@ -144,7 +144,7 @@ func TestQuickRights_AllowOnlyWhatTheSelectorsAllow(t *testing.T) {
 // (level 1), a writer (level 2) and an administrator (level 3). A new command that affects all
 // clients must be in @admin, so that -@admin denies it to applications. The commands that the
 // writer's rules exclude by name also affect all clients, but Redis does not put them in @admin.
-func TestCategories_HaveEachCommandByWhatItCanDo(t *testing.T) {
+func TestCategories_MatchEachCommandsAccessLevel(t *testing.T) {
 	const writer = `&* +@all -@admin -flushall -flushdb -swapdb -migrate -memory|purge +role
 		-script|flush -script|kill -function|flush -function|kill -function|restore`
 	const reader = writer + " %R~* -@write -publish -spublish +sort +bitfield +georadius +georadiusbymember " +
@@ -185,11 +185,11 @@ func TestPatterns_LimitAUserToAPrefix(t *testing.T) {
 	const odd, pattern = "[a] b*\\\x00?", `\[a]\x20b\*\\\x00\?*`
 	u := userWith(t, "+@all ~"+pattern+" &"+pattern)
 	if !u.MayOnPrefix(Get, []byte(odd)) || u.SeesKey([]byte("a b*\\\x00?")) || !u.SeesChannel([]byte(odd+"x")) {
-		t.Errorf("the user's rules are %q, want access only to keys and channels that start with %q", u.rights, odd)
+		t.Errorf("the user's rules are %q, want access only to keys and channels that start with %q", u.perms, odd)
 	}
 }
 
-func TestActions_NeedTheRightsOfTheirCommands(t *testing.T) {
+func TestActions_RequirePermissionsOfEquivalentCommands(t *testing.T) {
 	u := userWith(t, "+get +set +incrby %R~r* %W~w* ~g? db=0,1 (+del ~d*)")
 	in := func(db int, key string) []byte { return database.AppendKey(nil, db, []byte(key)) }
 	for what, right := range map[string]bool{
@@ -215,7 +215,7 @@ func TestActions_NeedTheRightsOfTheirCommands(t *testing.T) {
 
 // When a server forwards a request on behalf of a user, the request may do only what both the
 // sender and the user are allowed to do. The restriction must survive a second hop.
-func TestDelegation_GivesOnlyTheRightsThatAllUsersOnTheWayHave(t *testing.T) {
+func TestDelegation_IntersectsPermissionsAtEachHop(t *testing.T) {
 	node := usersWith(t, vfs.NewMem(), nil)
 	forward := func(sender, u *User) *User {
 		delegated, err := node.Delegated(u.Name, u.Delegation())

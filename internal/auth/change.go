@@ -41,7 +41,7 @@ func (m *Manager) clientDialect() dialect {
 // it is first created, disabled and with no permissions.
 func (m *Manager) SetUser(ctx context.Context, by *User, name string, rules []string) error {
 	d := m.clientDialect()
-	d.hashed = map[string]stored{}
+	d.hashed = map[string]pwHash{}
 	return m.change(ctx, by, func(users userSet) (_ userSet, err error) {
 		users[name], err = d.edit(name, users[name], rules)
 		return users, err

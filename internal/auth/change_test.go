@@ -33,7 +33,7 @@ func must(t testing.TB, err error) {
 
 // The server starts with requirepass, and a client then clears the password. This must not open the
 // server to remote clients unless allow-no-auth is set.
-func TestDefault_NeedsAPasswordFromOtherMachinesIfTheSettingsPromiseOne(t *testing.T) {
+func TestDefault_ClearedPasswordDoesNotAdmitRemoteClients(t *testing.T) {
 	local := netip.MustParseAddr("::ffff:127.0.0.1")
 	remote := netip.MustParseAddr("192.0.2.1")
 	for _, allowed := range []bool{false, true} {
@@ -47,7 +47,7 @@ func TestDefault_NeedsAPasswordFromOtherMachinesIfTheSettingsPromiseOne(t *testi
 	}
 }
 
-func TestPasswords_OfAUserShareOneDerivation(t *testing.T) {
+func TestPasswords_ShareOneDerivationPerUser(t *testing.T) {
 	d := dialect{commands: testTable, iterations: minIterations}
 	u, err := d.edit("u", nil, []string{">a", ">b", ">a", ">c", "<b", "#" + hashOfP})
 	if err != nil || len(u.passwords) != 3 || u.passwords.cost() != minIterations {

@@ -51,7 +51,7 @@ func (c *changedUsers) add(names ...string) {
 
 // remove removes the named users from the set, once the cluster and this node's users file agree on
 // an edit to them. It also removes anyUser, which would otherwise block all edits permanently.
-func (c *changedUsers) forget(names []string) {
+func (c *changedUsers) remove(names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, name := range names {

@@ -92,9 +92,9 @@ func newCommandTable(table *command.Table) *commandTable {
 		}
 		t.uses = append(t.uses, uses)
 		oneKey := spec.OneKey() && (spec.Variant == nil || spec.Variant.OneKey()) && spec.FindDatabases == nil
-		for rights := range readWrite + 1 {
-			if oneKey && uses[0]&^rights == 0 {
-				t.oneKey[rights].add(spec)
+		for use := range readWrite + 1 {
+			if oneKey && uses[0]&^use == 0 {
+				t.oneKey[use].add(spec)
 			}
 		}
 	}

@@ -249,7 +249,7 @@ func (m *Manager) withEdit(stored, configured userSet) userSet {
 // accept records that no edit is pending, making configured the baseline for detecting future
 // edits. The caller must hold m.changing.
 func (m *Manager) accept(file, configured userSet) {
-	m.changedUsers.forget(m.record.configured.differing(configured))
+	m.changedUsers.remove(m.record.configured.differing(configured))
 	m.file = file
 	m.record.configured = configured
 	if m.required.edited && m.required.password != "" && file.usesRequirePass() {

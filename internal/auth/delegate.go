@@ -24,7 +24,7 @@ type delegations struct {
 func (u *User) Delegation() (rules [][]byte) {
 	for ; u != nil; u = u.also {
 		if !u.all {
-			rules = append(rules, []byte(u.rights))
+			rules = append(rules, []byte(u.perms))
 		}
 	}
 	return rules
@@ -97,7 +97,7 @@ func (s *Users) allowSources(u *User) {
 // Narrow returns a new user that has u's name and the intersection of u's and other's permissions.
 // u must not itself be a result of Narrow. The returned user is not updated by Users.Current.
 func (u *User) Narrow(other *User) *User {
-	both := &User{Name: u.Name, all: u.all, writes: u.writes, selectors: u.selectors, rights: u.rights}
+	both := &User{Name: u.Name, all: u.all, writes: u.writes, selectors: u.selectors, perms: u.perms}
 	switch {
 	case other.Unrestricted():
 		both.quickCommands = u.quickCommands

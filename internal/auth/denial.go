@@ -71,7 +71,7 @@ const maxShownBytes = 100
 //
 //	NOPERM No permissions to access a key (user shop may not run 'get' on the key "price:1")
 func (d *Denial) Unwrap() error {
-	lacks := "database"
+	missing := "database"
 	where := "in database " + d.Object
 	switch {
 	case d.option != "":
@@ -82,7 +82,7 @@ func (d *Denial) Unwrap() error {
 	case d.Reason == NoCommand:
 		return resp.NewError("NOPERM", d.Explain())
 	case d.Reason != NoDatabase:
-		lacks = "a " + d.Reason.String()
+		missing = "a " + d.Reason.String()
 		where = fmt.Sprintf("on the %s %q", d.Reason, d.Object[:min(len(d.Object), maxShownBytes)])
 		if len(d.Object) > maxShownBytes {
 			where += "..."
@@ -94,7 +94,7 @@ func (d *Denial) Unwrap() error {
 		where = "in a database that it uses"
 	}
 	return resp.Errorf("NOPERM", "No permissions to access %s (user %s may not run '%s' %s)",
-		lacks, d.User, d.Command, where)
+		missing, d.User, d.Command, where)
 }
 
 // Explain returns the denial as worded by ACL DRYRUN.

@@ -7,26 +7,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-func TestDenial_BeginsAsInRedisAndNamesUserCommandAndKey(t *testing.T) {
+func TestDenial_HasRedisPrefixAndNamesUserCommandAndKey(t *testing.T) {
 	u := userWith(t, "+@all -del ~a* &a* db=0")
-	refusal := func(line string) error {
+	authorize := func(line string) error {
 		spec, args := resolve(t, line)
 		return u.Authorize(spec, args, 0)
 	}
 	const key, long = "NOPERM No permissions to access a key (user u may not run ", maxShownBytes
 	for want, got := range map[string]error{
-		key + `'mget' on the key "b")`:                                   refusal("MGET a b"),
-		key + `'object|encoding' on the key "\x1b[2J\xff\"")`:            refusal("OBJECT ENCODING \x1b[2J\xff\""),
-		key + `'get' on the key "` + strings.Repeat("b", long) + `"...)`: refusal("GET " + strings.Repeat("b", 1<<20)),
+		key + `'mget' on the key "b")`:                                   authorize("MGET a b"),
+		key + `'object|encoding' on the key "\x1b[2J\xff\"")`:            authorize("OBJECT ENCODING \x1b[2J\xff\""),
+		key + `'get' on the key "` + strings.Repeat("b", long) + `"...)`: authorize("GET " + strings.Repeat("b", 1<<20)),
 		key + `'native.PUT' on the key "b\r\n" in database 3)`:           u.DenyKey("native.PUT", []byte(string(database.Prefix(3))+"b\r\n")),
 
-		`NOPERM No permissions to access a channel (user u may not run 'publish' on the channel "b")`:         refusal("PUBLISH b m"),
-		"NOPERM No permissions to access database (user u may not run 'select' in database 2)":                refusal("SELECT 2"),
-		"NOPERM No permissions to access database (user u may not run 'flushall' in a database that it uses)": refusal("FLUSHALL"),
+		`NOPERM No permissions to access a channel (user u may not run 'publish' on the channel "b")`:         authorize("PUBLISH b m"),
+		"NOPERM No permissions to access database (user u may not run 'select' in database 2)":                authorize("SELECT 2"),
+		"NOPERM No permissions to access database (user u may not run 'flushall' in a database that it uses)": authorize("FLUSHALL"),
 
 		// Clients compare these two messages in full, so nothing may be appended to them.
-		"NOPERM User u has no permissions to run the 'del' command":         refusal("DEL a"),
-		"ERR BY option of SORT denied due to insufficient ACL permissions.": refusal("SORT a BY b*"),
+		"NOPERM User u has no permissions to run the 'del' command":         authorize("DEL a"),
+		"ERR BY option of SORT denied due to insufficient ACL permissions.": authorize("SORT a BY b*"),
 
 		"NOPERM User u has no permissions to run the 'native.DELETE' command (it needs +del)":                u.Deny("native.DELETE", Delete),
 		"NOPERM User u has no permissions to run the 'native.FLUSH' command (it needs +flushall and alldbs)": u.Deny("native.FLUSH", Flush),

@@ -17,7 +17,7 @@ func hash(t testing.TB, password string) string {
 	return text
 }
 
-func TestUsersFile_BadUsersFilesAreRefusedWithAReasonAndNoSecret(t *testing.T) {
+func TestUsersFile_ErrorsExplainTheProblemWithoutLeakingSecrets(t *testing.T) {
 	const secret = "hunter2-hunter2"
 	for name, tc := range map[string]struct{ text, want string }{
 		"TOML":              {"[users.a]\npassword = \"" + secret + "\"\n", "line 1: each line must begin"},

@@ -35,7 +35,7 @@ func (e *LimitedError) Error() string {
 type Limiter struct {
 	perMinute float64
 	clock     func() time.Time
-	refused   RefusedFunc
+	onReject  RejectFunc
 
 	mu      sync.Mutex
 	buckets map[netip.Addr]bucket // guarded by mu
@@ -44,7 +44,7 @@ type Limiter struct {
 // RejectFunc is called for every attempt that a Limiter rejects. report is true at most once a
 // minute per address, so that a lockout cannot flood the log. The function runs with the Limiter's
 // lock held and must not call the Limiter.
-type RefusedFunc func(addr netip.Addr, report bool)
+type RejectFunc func(addr netip.Addr, report bool)
 
 type bucket struct {
 	tokens   float64
@@ -54,11 +54,11 @@ type bucket struct {
 
 // NewLimiter returns a Limiter that allows perMinute failures per address per minute. If perMinute
 // is 0, it returns nil, which imposes no limit. onReject may be nil.
-func NewLimiter(perMinute int, clock func() time.Time, refused RefusedFunc) *Limiter {
+func NewLimiter(perMinute int, clock func() time.Time, onReject RejectFunc) *Limiter {
 	if perMinute <= 0 {
 		return nil
 	}
-	return &Limiter{perMinute: float64(perMinute), clock: clock, refused: refused, buckets: map[netip.Addr]bucket{}}
+	return &Limiter{perMinute: float64(perMinute), clock: clock, onReject: onReject, buckets: map[netip.Addr]bucket{}}
 }
 
 // Take consumes a token for a login attempt from addr. It returns a *LimitedError if none is
@@ -90,8 +90,8 @@ func (l *Limiter) spend(addr netip.Addr, tokens float64) error {
 		b.reported = now
 		l.store(addr, b)
 	}
-	if l.refused != nil {
-		l.refused(addr, report)
+	if l.onReject != nil {
+		l.onReject(addr, report)
 	}
 	return &LimitedError{RetryAfter: time.Duration((1 - b.tokens) / l.perMinute * float64(time.Minute))}
 }

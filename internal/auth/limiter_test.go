@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestLimiter_NoLimitMeansNoLimit(t *testing.T) {
+func TestLimiter_ZeroDisablesTheLimit(t *testing.T) {
 	l := NewLimiter(0, time.Now, nil)
 	for range 1000 {
 		if err := l.Take(netip.MustParseAddr("192.0.2.1")); err != nil {
@@ -34,18 +34,18 @@ func TestLimiter_AddressesOfOneNetworkShareALimit(t *testing.T) {
 	} {
 		l := NewLimiter(1, func() time.Time { return time.Unix(0, 0) }, nil)
 		l.Take(netip.MustParseAddr(tc.a))
-		if refused := l.Take(netip.MustParseAddr(tc.b)) != nil; refused != tc.same {
-			t.Errorf("%s and %s share a limit: %v, want %v", tc.a, tc.b, refused, tc.same)
+		if limited := l.Take(netip.MustParseAddr(tc.b)) != nil; limited != tc.same {
+			t.Errorf("%s and %s share a limit: %v, want %v", tc.a, tc.b, limited, tc.same)
 		}
 	}
 }
 
-func TestLimiter_MemoryOfTheLimiterIsBounded(t *testing.T) {
+func TestLimiter_MemoryIsBounded(t *testing.T) {
 	now := time.Unix(0, 0)
 	l := NewLimiter(10, func() time.Time { return now }, nil)
-	guilty := netip.MustParseAddr("192.0.2.1")
+	attacker := netip.MustParseAddr("192.0.2.1")
 	for range 10 {
-		l.Take(guilty)
+		l.Take(attacker)
 	}
 	var ip [4]byte
 	for i := range uint32(3 * maxTracked) {
@@ -55,14 +55,14 @@ func TestLimiter_MemoryOfTheLimiterIsBounded(t *testing.T) {
 	if len(l.buckets) > maxTracked {
 		t.Errorf("the limiter tracks %d addresses, want at most %d", len(l.buckets), maxTracked)
 	}
-	if l.Take(guilty) == nil {
+	if l.Take(attacker) == nil {
 		t.Error("a flood of other addresses evicted the locked-out address from the limiter")
 	}
 }
 
 // An address must never be allowed more failed logins than its initial token bucket plus the tokens
 // refilled since, for any sequence of attempts, successes and clock jumps.
-func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
+func TestLimiter_AddressNeverExceedsItsRate(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		perMinute := rapid.IntRange(1, 20).Draw(t, "perMinute")
 		now := time.Unix(1_000_000, 0)
@@ -91,10 +91,10 @@ func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
 
 func TestLimiter_ReportsALockoutOnceAMinute(t *testing.T) {
 	now := time.Unix(0, 0)
-	refusals := 0
+	rejections := 0
 	reports := 0
 	l := NewLimiter(2, func() time.Time { return now }, func(_ netip.Addr, report bool) {
-		refusals++
+		rejections++
 		if report {
 			reports++
 		}
@@ -106,8 +106,8 @@ func TestLimiter_ReportsALockoutOnceAMinute(t *testing.T) {
 			taken++
 		}
 	}
-	if refusals != 150-taken || reports != 3 {
+	if rejections != 150-taken || reports != 3 {
 		t.Errorf("150 s of attempts produced %d rejections and %d reports, want %d and 3",
-			refusals, reports, 150-taken)
+			rejections, reports, 150-taken)
 	}
 }

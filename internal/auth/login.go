@@ -24,7 +24,7 @@ var ErrLoading = wire.NewError(wire.Loading,
 // maxCachedLogins is the capacity of each of the two login caches, one for successful and one for
 // failed logins. Entries have a fixed size, so each cache stays below 2 MiB. When a cache is full,
 // a random entry is evicted, and that client's next login requires a full password check.
-const maxRemembered = 4096
+const maxCachedLogins = 4096
 
 // attempt represents a login that is in progress, or a cached login that has failed. user and err
 // are set before done is closed.
@@ -192,7 +192,7 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 	if !right {
 		return nil, ErrWrong
 	}
-	s.logins.remember(mac, matching[0])
+	s.logins.add(mac, matching[0])
 	return u, nil
 }
 
@@ -209,7 +209,7 @@ func (s *Users) mac(name, password string) (out [sha256.Size]byte) {
 
 // putBounded adds an entry to a cache, first evicting a random entry if the cache is full.
 func putBounded[K comparable, V any](cache map[K]V, key K, value V) {
-	if len(cache) >= maxRemembered {
+	if len(cache) >= maxCachedLogins {
 		for k := range cache {
 			delete(cache, k)
 			break

@@ -12,13 +12,13 @@ import (
 // when the users change.
 type loginCache struct {
 	mu       sync.Mutex
-	right    map[[sha256.Size]byte]stored        // guarded by mu
+	verified map[[sha256.Size]byte]pwHash        // guarded by mu
 	checking map[[sha256.Size]byte]chan struct{} // guarded by mu; checks in progress
 }
 
 func newLoginCache() *loginCache {
 	return &loginCache{
-		right:    map[[sha256.Size]byte]stored{},
+		verified: map[[sha256.Size]byte]pwHash{},
 		checking: map[[sha256.Size]byte]chan struct{}{},
 	}
 }
@@ -27,14 +27,14 @@ func newLoginCache() *loginCache {
 func (c *loginCache) matches(mac [sha256.Size]byte, hashes passwords) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	hash, known := c.right[mac]
+	hash, known := c.verified[mac]
 	return known && slices.ContainsFunc(hashes, hash.equal)
 }
 
-func (c *loginCache) remember(mac [sha256.Size]byte, hash stored) {
+func (c *loginCache) add(mac [sha256.Size]byte, hash pwHash) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	putBounded(c.right, mac, hash)
+	putBounded(c.verified, mac, hash)
 }
 
 // awaitEqual deduplicates concurrent checks of the same login. If a check is already running,

@@ -214,7 +214,7 @@ func (m *Manager) Changed(document string, revision uint64) {
 	if revision <= m.revision {
 		return
 	}
-	m.noteChanges(document, revision)
+	m.trackChanges(document, revision)
 	m.document = document
 	m.revision = revision
 	m.learn(wire.UsersUpdate{Revision: revision, Document: document})
@@ -235,13 +235,13 @@ func (m *Manager) learn(update wire.UsersUpdate) {
 	m.logUnusable(m.Learn(update))
 	if !m.serving && !m.Known() && update.Document != "" && update.Document != m.FirstUsers() {
 		// The cluster now has users of its own, so guests are no longer admitted.
-		m.Forget()
+		m.Clear()
 	}
 }
 
 // trackChanges adds the users that differ in a new revision to m.changedUsers. The caller must hold
 // m.latestMu.
-func (m *Manager) noteChanges(document string, revision uint64) {
+func (m *Manager) trackChanges(document string, revision uint64) {
 	switch {
 	case !m.serving && revision <= m.revisionAtStart: // already included in the record
 	case revision == m.revision+1:

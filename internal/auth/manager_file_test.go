@@ -11,8 +11,8 @@ import (
 // These tests cover how edits to a node's users file reach the cluster's replicated users. Most run
 // twice through bothWays, applying the file once with a restart and once with a reload.
 
-func TestFile_AnEditReachesAllNodesAndNoOldFileUndoesIt(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+func TestFile_EditReachesAllNodesAndStaleFileDoesNotRevertIt(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		first := r.add(opsWith("a"), "")
 		second := r.add(opsWith("a"), "")
 		second.edit(opsWith("b"))
@@ -33,8 +33,8 @@ func TestFile_AnEditReachesAllNodesAndNoOldFileUndoesIt(t *testing.T) {
 // A client changes a password, and the file is then edited without that change. Applying the file
 // would revert the password, so the nodes report a conflict until an operator resolves it with ACL
 // LOAD.
-func TestFile_AnEditThatWouldUndoAChangeIsAnErrorUntilAPersonDecides(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+func TestFile_ConflictingEditIsRejectedUntilACLLoad(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		file := opsWith("a") + "user former on >a\n"
 		first := r.add(file, "")
 		second := r.add(file, "")
@@ -63,7 +63,7 @@ func TestFile_AnEditThatWouldUndoAChangeIsAnErrorUntilAPersonDecides(t *testing.
 }
 
 func TestFile_CanBeEditedAfterACLSave(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		n := r.add(opsWith("a"), "")
 		n.set("app on >b")
 		must(t, n.Save(t.Context()))
@@ -80,7 +80,7 @@ func TestFile_CanBeEditedAfterACLSave(t *testing.T) {
 }
 
 func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		const ops = "user ops on >a ~* &* +@all\n"
 		n := r.add("user default on >a ~* +@all\n"+ops, "")
 		for file, problem := range map[string]string{
@@ -108,11 +108,11 @@ func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
 // Restarting the other nodes, including one that was isolated at the time, must not recreate the
 // user.
 func TestFile_AnEditThatAClientHasUndoneIsNotAppliedAgain(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		first := r.add(opsWith("a"), "")
 		running := r.add(opsWith("a"), "")
 		down := r.add(opsWith("a"), "")
-		down.cutOff = true
+		down.isolated = true
 		for _, n := range r.nodes {
 			n.edit(opsWith("a") + "user tmp on >a\n")
 		}
@@ -131,7 +131,7 @@ func TestFile_AnEditThatAClientHasUndoneIsNotAppliedAgain(t *testing.T) {
 }
 
 func TestFile_EachEditCanBeAppliedAtAnotherNode(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		r.add(opsWith("a"), "")
 		r.add(opsWith("a"), "")
 		for i, password := range []string{"b", "a", "c"} {
@@ -145,8 +145,8 @@ func TestFile_EachEditCanBeAppliedAtAnotherNode(t *testing.T) {
 	})
 }
 
-func TestFile_WithoutItsLineDefaultGainsNoRights(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+func TestFile_OmittingDefaultUserDoesNotGrantItPermissions(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		const ops = "user ops on >a ~* &* +@all\n"
 		n := r.add("user default on nopass +ping\n"+ops, "")
 		n.edit(ops)
@@ -155,8 +155,8 @@ func TestFile_WithoutItsLineDefaultGainsNoRights(t *testing.T) {
 	})
 }
 
-func TestRecord_IfItIsDamagedAnEditIsAnError(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestRecord_CorruptionBlocksEdits(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add(opsWith("a"), "")
 		n.record = "nonsense"
 		n.edit(opsWith("b"))
@@ -173,12 +173,12 @@ func TestRecord_IfItIsDamagedAnEditIsAnError(t *testing.T) {
 // the user again.
 func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 	edited := opsWith("a") + "user visitor on >a ~* &* +@all\n"
-	for name, meanwhile := range map[string]func(*testNode){
+	for name, beforeEdit := range map[string]func(*testNode){
 		"the node keeps running":           func(*testNode) {},
 		"it restarts with its old file":    (*testNode).restart,
 		"its record is from release 0.1.0": nil,
 	} {
-		bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 			t.Log(name)
 			first := r.add(opsWith("a"), "")
 			late := r.add(opsWith("a"), "")
@@ -188,11 +188,11 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
 			must(t, err)
 			synctest.Wait()
-			if meanwhile == nil {
+			if beforeEdit == nil {
 				late.record = regexp.MustCompile("# changed .*\n").ReplaceAllString(late.record, "")
 				apply = (*testNode).restart
 			} else {
-				meanwhile(late)
+				beforeEdit(late)
 			}
 			late.edit(edited)
 			for range 2 {
@@ -213,7 +213,7 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 
 func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
 	const bob, visitor = "user bob on >b\n", "user visitor on >a ~* &* +@all\n"
-	for name, meanwhile := range map[string]func(t *testing.T, late *testNode) (file string){
+	for name, beforeEdit := range map[string]func(t *testing.T, late *testNode) (file string){
 		"ACL LOAD reads the old file": func(t *testing.T, late *testNode) string {
 			must(t, late.Load(t.Context(), everybody))
 			return opsWith("a")
@@ -224,7 +224,7 @@ func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
 			return opsWith("a") + bob
 		},
 	} {
-		inBubble(t, func(t *testing.T, r *register) {
+		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			t.Log(name)
 			first := r.add(opsWith("a"), "")
 			late := r.add(opsWith("a"), "")
@@ -233,7 +233,7 @@ func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
 			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
 			must(t, err)
 			synctest.Wait()
-			late.edit(meanwhile(t, late) + visitor)
+			late.edit(beforeEdit(t, late) + visitor)
 			late.restart()
 			late.wantProblem("would add visitor")
 			r.want("visitor", "")
@@ -242,7 +242,7 @@ func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
 }
 
 func TestFile_TemporaryUsersDoNotBlockOtherEdits(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		n := r.add(opsWith("a"), "")
 		for i := range 200 {
 			name := "temporary-" + strconv.Itoa(i)
@@ -258,11 +258,11 @@ func TestFile_TemporaryUsersDoNotBlockOtherEdits(t *testing.T) {
 	})
 }
 
-func TestFile_NoEditIsAppliedAfterRevisionsThatTheNodeHasSkipped(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestFile_EditIsNotAppliedAfterSkippedRevisions(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		first := r.add(opsWith("a"), "")
 		late := r.add(opsWith("a"), "")
-		late.cutOff = true
+		late.isolated = true
 		first.set("ops resetpass >b")
 		first.set("ops resetpass >a")
 		late.applied = len(r.revisions) // as if by installing a snapshot
@@ -274,8 +274,8 @@ func TestFile_NoEditIsAppliedAfterRevisionsThatTheNodeHasSkipped(t *testing.T) {
 	})
 }
 
-func TestFile_AfterAChangedPasswordIsRefusedUntilItHasThatPassword(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+func TestFile_IsRejectedUntilItIncludesAChangedPassword(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		const app = "user app on >c\n"
 		n := r.add(opsWith("a"), "")
 		n.set("ops resetpass >b")

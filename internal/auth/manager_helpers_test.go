@@ -17,7 +17,7 @@ import (
 
 // fakeMeta is a fake meta group. It stores every revision of the users and delivers the revisions
 // to its nodes.
-type register struct {
+type fakeMeta struct {
 	t         *testing.T
 	mu        sync.Mutex
 	revisions []string
@@ -27,26 +27,26 @@ type register struct {
 // testNode simulates a node with its own users file and data directory. It implements Store.
 type testNode struct {
 	*Manager
-	r        *register
+	r        *fakeMeta
 	files    vfs.FS
 	settings config.Server
 	log      strings.Builder
 	stop     func()
-	ended    chan error // receives the result of Run
+	runErr   chan error // receives the result of Run
 
-	applied int    // last revision that the node has applied
-	record  string // contents of the USERS file
-	cutOff  bool
+	applied  int    // last revision that the node has applied
+	record   string // contents of the USERS file
+	isolated bool
 }
 
 // inBubble runs test in a synctest bubble with an empty fake meta group.
-func inBubble(t *testing.T, test func(*testing.T, *register)) {
-	synctest.Test(t, func(t *testing.T) { test(t, &register{t: t}) })
+func inBubble(t *testing.T, test func(*testing.T, *fakeMeta)) {
+	synctest.Test(t, func(t *testing.T) { test(t, &fakeMeta{t: t}) })
 }
 
 // add starts a new node with the given users file contents and requirepass, either of which may be
 // empty. The first node bootstraps the cluster, and later nodes join it.
-func (r *register) add(file, password string) *testNode {
+func (r *fakeMeta) add(file, password string) *testNode {
 	n := &testNode{r: r, files: vfs.NewMem(), stop: func() {}}
 	n.settings = config.Server{RequirePass: password, ACLPasswordHash: config.HashSHA256}
 	if len(r.nodes) > 0 {
@@ -82,8 +82,8 @@ func (n *testNode) restart() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop = cancel
-	n.ended = make(chan error, 1)
-	go func(ended chan<- error) { ended <- m.Run(ctx) }(n.ended)
+	n.runErr = make(chan error, 1)
+	go func(ended chan<- error) { ended <- m.Run(ctx) }(n.runErr)
 	synctest.Wait()
 }
 
@@ -91,7 +91,7 @@ func (n *testNode) restart() {
 // notice.
 func (n *testNode) reconnect() {
 	n.r.mu.Lock()
-	n.cutOff = false
+	n.isolated = false
 	n.r.mu.Unlock()
 	<-time.After(time.Second)
 	synctest.Wait()
@@ -99,9 +99,9 @@ func (n *testNode) reconnect() {
 
 // deliver applies all outstanding revisions on every node that is not isolated. The caller must
 // hold mu.
-func (r *register) deliver() {
+func (r *fakeMeta) deliver() {
 	for _, n := range r.nodes {
-		for ; !n.cutOff && n.applied < len(r.revisions); n.applied++ {
+		for ; !n.isolated && n.applied < len(r.revisions); n.applied++ {
 			n.Changed(r.revisions[n.applied], uint64(n.applied+1))
 		}
 	}
@@ -110,7 +110,7 @@ func (r *register) deliver() {
 func (n *testNode) SyncUsers(context.Context) error {
 	n.r.mu.Lock()
 	defer n.r.mu.Unlock()
-	if n.cutOff {
+	if n.isolated {
 		return errors.New("no majority")
 	}
 	n.r.deliver()
@@ -146,7 +146,7 @@ func (n *testNode) set(line string) {
 
 // want tries the passwords "a", "b" and "c" for a user on every node, and checks that exactly those
 // listed in passwords are accepted. For example, "ab" means that "a" and "b" work but "c" does not.
-func (r *register) want(name, passwords string) {
+func (r *fakeMeta) want(name, passwords string) {
 	r.t.Helper()
 	for i, n := range r.nodes {
 		accepted := ""
@@ -179,9 +179,9 @@ func opsWith(password string) string {
 
 // bothWays runs test twice, once for each way of applying a users file: restarting the node, and
 // reloading the file as SIGHUP does.
-func bothWays(t *testing.T, test func(t *testing.T, r *register, apply func(*testNode))) {
-	inBubble(t, func(t *testing.T, r *register) { test(t, r, (*testNode).restart) })
-	inBubble(t, func(t *testing.T, r *register) {
+func bothWays(t *testing.T, test func(t *testing.T, r *fakeMeta, apply func(*testNode))) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) { test(t, r, (*testNode).restart) })
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		test(t, r, func(n *testNode) {
 			if err := n.Reload(t.Context()); (err != nil) != (n.Problem() != "") {
 				t.Errorf("Reload() = %v and Problem() = %q, want both or neither to report a failure",

@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-func TestRequirePass_IsAppliedWhenItIsEditedAndNeverReturnsByItself(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestRequirePass_IsAppliedOnlyWhenEdited(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		first := r.add("", "")
 		second := r.add("", "")
 		for _, n := range r.nodes {
@@ -37,7 +37,7 @@ func TestRequirePass_IsAppliedWhenItIsEditedAndNeverReturnsByItself(t *testing.T
 }
 
 func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("", "")
 		n.set("app on >a")
 		for _, password := range []string{"b", "c", "c"} {
@@ -52,9 +52,9 @@ func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
 
 // To rotate a password without downtime, a client adds the new password, the nodes restart with it,
 // and a client removes the old one. Both passwords must work until that last step.
-func TestRequirePass_KeepsBothPasswordsOfARotationUntilOneIsRemoved(t *testing.T) {
+func TestRequirePass_KeepsBothPasswordsDuringRotation(t *testing.T) {
 	for _, file := range []string{"", "user ops on >a ~* &* +@all\n"} {
-		inBubble(t, func(t *testing.T, r *register) {
+		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			r.add(file, "a")
 			r.add(file, "a")
 			restartAll := func(password, wantValid string) {
@@ -81,7 +81,7 @@ func TestRequirePass_KeepsBothPasswordsOfARotationUntilOneIsRemoved(t *testing.T
 
 func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
 	for _, peerAddr := range []string{config.PeerNone, "peers:1"} {
-		inBubble(t, func(t *testing.T, r *register) {
+		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			n := r.add("", "a")
 			n.settings.PeerAddr = peerAddr
 			restart := func(password, wantProblem, wantValid string) {
@@ -105,8 +105,8 @@ func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
 	}
 }
 
-func TestRequirePass_DoesNotBringBackThePasswordOfACanceledRotation(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestRequirePass_DoesNotRestorePasswordOfCanceledRotation(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("", "a")
 		n.set("default >b")
 		n.settings.PeerAddr = "peers:1"
@@ -119,8 +119,8 @@ func TestRequirePass_DoesNotBringBackThePasswordOfACanceledRotation(t *testing.T
 	})
 }
 
-func TestRequirePass_WithASaltedHashIsNoEdit(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestRequirePass_MatchingASaltedHashChangesNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("user default on #"+hash(t, "a")+" ~* &* +@all", "")
 		n.settings.UsersFile = ""
 		n.settings.RequirePass = "a"
@@ -140,7 +140,7 @@ func TestRequirePass_AfterConfigSet(t *testing.T) {
 		"save edit": "b", "save edit a": "b", "load edit a": "b", "replace a": "b",
 		"rewrite a": "b", "rewrite b": "b", "rewrite c": "c", "rewrite edit b": "b", "rewrite set-a b": "a",
 	} {
-		inBubble(t, func(t *testing.T, r *register) {
+		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			t.Log(steps)
 			n := r.add(file, "a")
 			for step := range strings.FieldsSeq("set-b " + steps) {

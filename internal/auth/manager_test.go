@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-func TestStart_AcceptsNoLoginUntilAMajorityConfirmsTheUsers(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestStart_RejectsLoginsUntilAMajorityConfirmsTheUsers(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		first := r.add(opsWith("a"), "")
 		second := r.add(opsWith("a"), "")
 		first.set("ops resetpass >b")
-		second.cutOff = true
+		second.isolated = true
 		first.set("ops resetpass >c")
 		second.restart()
 		for _, password := range []string{"a", "b", "c"} {
@@ -31,12 +31,12 @@ func TestStart_AcceptsNoLoginUntilAMajorityConfirmsTheUsers(t *testing.T) {
 // A node that last knew the cluster to be open admits anonymous clients as guests, with limited
 // permissions, until it can confirm the current users. The guests must lose access if the cluster
 // has started to require a login.
-func TestStart_GuestsStayOnlyIfTheClusterStillNeedsNoPassword(t *testing.T) {
+func TestStart_KeepsAnonymousClientsOnlyIfClusterIsStillOpen(t *testing.T) {
 	for rules, stays := range map[string]bool{"default on": true, "app on >a": false, "default >a": false} {
-		inBubble(t, func(t *testing.T, r *register) {
+		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			first := r.add("", "")
 			second := r.add("", "")
-			second.cutOff = true
+			second.isolated = true
 			first.set(rules)
 			second.restart()
 			guest := second.Anonymous(netip.Addr{})
@@ -50,7 +50,7 @@ func TestStart_GuestsStayOnlyIfTheClusterStillNeedsNoPassword(t *testing.T) {
 			if now := second.Current(guest); (now != nil) != stays || (stays && now.Guest) {
 				t.Errorf("after %q, Current(guest) = %+v, want a regular user: %t", rules, now, stays)
 			}
-			second.cutOff = true
+			second.isolated = true
 			second.restart()
 			if guest := second.Anonymous(netip.Addr{}); (guest != nil) != stays {
 				t.Errorf("after a restart that follows %q, Anonymous() = %+v, want a guest: %t",
@@ -61,7 +61,7 @@ func TestStart_GuestsStayOnlyIfTheClusterStillNeedsNoPassword(t *testing.T) {
 }
 
 func TestJoin_NeverAppliesTheUsersOfTheNewNode(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		r.add(opsWith("a"), "")
 		for _, n := range []*testNode{r.add(opsWith("b"), ""), r.add("", "b"), r.add("", "")} {
 			n.restart()
@@ -70,7 +70,7 @@ func TestJoin_NeverAppliesTheUsersOfTheNewNode(t *testing.T) {
 		r.want("ops", "a")
 		r.want(DefaultName, "")
 	})
-	inBubble(t, func(t *testing.T, r *register) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		r.add("", "")
 		n := r.add(opsWith("a"), "")
 		n.restart()
@@ -79,8 +79,8 @@ func TestJoin_NeverAppliesTheUsersOfTheNewNode(t *testing.T) {
 	})
 }
 
-func TestSetBack_AnOldMachineBringsNoOldPassword(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestSetBack_RolledBackNodeDoesNotRestoreOldPassword(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		r.add(opsWith("a"), "")
 		n := r.add(opsWith("a"), "")
 		record := n.record
@@ -96,12 +96,12 @@ func TestSetBack_AnOldMachineBringsNoOldPassword(t *testing.T) {
 	})
 }
 
-func TestChange_OfADeletedAdministratorAtALaggingNodeIsRefused(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestChange_ByDeletedAdminOnLaggingNodeIsRejected(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		file := opsWith("a") + "user gone on >a ~* &* +@all\n"
 		first := r.add(file, "")
 		second := r.add(file, "")
-		second.cutOff = true
+		second.isolated = true
 		_, err := first.Delete(t.Context(), everybody, []string{"gone"})
 		must(t, err)
 		gone, err := second.Authenticate("gone", "a")
@@ -118,9 +118,9 @@ func TestChange_OfADeletedAdministratorAtALaggingNodeIsRefused(t *testing.T) {
 }
 
 func TestOperator_LogsInWithoutAMajorityButOnlyFromTheSameMachine(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add(opsWith("a"), "")
-		n.cutOff = true
+		n.isolated = true
 		n.restart()
 		here := netip.MustParseAddr("127.0.0.1")
 		there := netip.MustParseAddr("203.0.113.77")

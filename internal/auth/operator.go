@@ -20,11 +20,11 @@ var operator = &User{Name: OperatorName, all: true, credentials: credentials{ena
 // isOperator reports whether the credentials are a valid operator login from this machine. These
 // attempts are not rate limited, because the password is too long to guess.
 func (s *Users) isOperator(addr netip.Addr, name, password string) bool {
-	right := s.operatorPassword.Load()
-	if name != OperatorName || right == nil {
+	want := s.operatorPassword.Load()
+	if name != OperatorName || want == nil {
 		return false
 	}
-	return subtle.ConstantTimeCompare([]byte(password), []byte(*right)) == 1 && isOwnAddress(addr)
+	return subtle.ConstantTimeCompare([]byte(password), []byte(*want)) == 1 && isOwnAddress(addr)
 }
 
 // isLoopback reports whether a client is connected through the loopback interface or a Unix socket.

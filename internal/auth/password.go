@@ -61,13 +61,13 @@ func derive(password string, salt []byte, n int) ([]byte, error) {
 }
 
 // pwHash is a decoded password hash, together with the parameters that produced it.
-type stored struct {
+type pwHash struct {
 	iterations int // 0 means unsalted SHA-256
 	salt, hash []byte
 }
 
 // text encodes the hash as it appears in the users file.
-func (s stored) text() string {
+func (s pwHash) text() string {
 	if s.iterations == 0 {
 		return hex.EncodeToString(s.hash)
 	}
@@ -77,28 +77,28 @@ func (s stored) text() string {
 
 // parseStored decodes a PBKDF2 password hash. Its errors never quote the text, because it could be
 // an unhashed password.
-func parseStored(text string) (stored, error) {
+func parseStored(text string) (pwHash, error) {
 	parts := strings.Split(text, "$")
 	if parts[0] != scheme || len(parts) != 4 {
-		return stored{}, errors.New(
+		return pwHash{}, errors.New(
 			"the password is not a valid hash: use the output of `vega-server hash-password`")
 	}
 	n, err := strconv.Atoi(parts[1])
 	if err != nil || n < minIterations || n > maxIterations {
-		return stored{}, fmt.Errorf("the password hash's iteration count must be a number between %d and %d",
+		return pwHash{}, fmt.Errorf("the password hash's iteration count must be a number between %d and %d",
 			minIterations, maxIterations)
 	}
 	salt, err := base64.RawStdEncoding.Strict().DecodeString(parts[2])
 	if err != nil || len(salt) < saltBytes || len(salt) > 64 {
-		return stored{}, errors.New(
+		return pwHash{}, errors.New(
 			"the password hash has an invalid salt: generate a new hash with `vega-server hash-password`")
 	}
 	hash, err := base64.RawStdEncoding.Strict().DecodeString(parts[3])
 	if err != nil || len(hash) != hashBytes {
-		return stored{}, errors.New(
+		return pwHash{}, errors.New(
 			"the password hash is truncated or corrupt: generate a new hash with `vega-server hash-password`")
 	}
-	return stored{n, salt, hash}, nil
+	return pwHash{n, salt, hash}, nil
 }
 
 // errHash uses Redis's error text.
@@ -107,7 +107,7 @@ const errHash = reason("The password hash must be exactly 64 characters and " +
 
 // parseHash decodes the hash in an ACL rule. It accepts both Redis's hex-encoded SHA-256 format and
 // the output of Hash.
-func parseHash(text string) (stored, error) {
+func parseHash(text string) (pwHash, error) {
 	// Accept an extra leading #. hash-password prints a complete rule, including the #, so the
 	// prefix is repeated when a script written for release 0.1.0 adds its own #, or when ! is put
 	// in front to remove the hash.
@@ -116,18 +116,18 @@ func parseHash(text string) (stored, error) {
 	}
 	hash, err := hex.DecodeString(text)
 	if err != nil || len(hash) != hashBytes || text != strings.ToLower(text) {
-		return stored{}, errHash
+		return pwHash{}, errHash
 	}
-	return stored{hash: hash}, nil
+	return pwHash{hash: hash}, nil
 }
 
 // sameMethod reports whether two hashes use the same salt and iteration count, in which case one
 // derivation can be compared with both.
-func (s stored) sameMethod(other stored) bool {
+func (s pwHash) sameMethod(other pwHash) bool {
 	return s.iterations == other.iterations && bytes.Equal(s.salt, other.salt)
 }
 
-func (s stored) equal(other stored) bool {
+func (s pwHash) equal(other pwHash) bool {
 	return s.sameMethod(other) && bytes.Equal(s.hash, other.hash)
 }
 
@@ -135,7 +135,7 @@ func (s stored) equal(other stored) bool {
 type deriveFunc func(password string, salt []byte, n int) ([]byte, error)
 
 // passwords is the list of one user's password hashes.
-type passwords []stored
+type passwords []pwHash
 
 // firstWithMethod reports whether all[i] is the first hash in the list to use its salt and
 // iteration count.
@@ -145,7 +145,7 @@ func (all passwords) firstWithMethod(i int) bool {
 
 // includesAny reports whether the two lists have a hash in common.
 func (all passwords) includesAny(others passwords) bool {
-	return slices.ContainsFunc(others, func(p stored) bool { return slices.ContainsFunc(all, p.equal) })
+	return slices.ContainsFunc(others, func(p pwHash) bool { return slices.ContainsFunc(all, p.equal) })
 }
 
 // cost returns the total number of PBKDF2 iterations that a call to matching performs.
@@ -177,12 +177,12 @@ func (all passwords) matching(password string, deriver deriveFunc) (found passwo
 // hashOf hashes an additional password for the user with n iterations, or with plain SHA-256 if n
 // is 0. It reuses the salt of the user's existing hashes, so that a login can check all of them
 // with a single derivation.
-func (all passwords) hashOf(password string, n int) (stored, error) {
+func (all passwords) hashOf(password string, n int) (pwHash, error) {
 	if len(password) > maxPassword {
-		return stored{}, reason(fmt.Sprintf("Passwords can be at most %d bytes long", maxPassword))
+		return pwHash{}, reason(fmt.Sprintf("Passwords can be at most %d bytes long", maxPassword))
 	}
-	p := stored{iterations: n}
-	if i := slices.IndexFunc(all, func(p stored) bool { return p.iterations == n }); i >= 0 {
+	p := pwHash{iterations: n}
+	if i := slices.IndexFunc(all, func(p pwHash) bool { return p.iterations == n }); i >= 0 {
 		p.salt = all[i].salt
 	} else if n > 0 {
 		p.salt = make([]byte, saltBytes)

@@ -49,7 +49,7 @@ func TestHash_IsSaltedAndCostly(t *testing.T) {
 	}
 }
 
-func TestHash_DamagedHashesAreRefusedWithoutBeingQuoted(t *testing.T) {
+func TestHash_MalformedHashesAreRejectedWithoutBeingQuoted(t *testing.T) {
 	good, err := HashIterations("x", minIterations)
 	if err != nil {
 		t.Fatal(err)

@@ -14,14 +14,14 @@ import (
 
 // quickPattern is a key pattern together with the databases (a bit mask) and the single-key
 // commands that it permits.
-type quickRight struct {
+type quickPattern struct {
 	glob.Pattern // embedded by value to avoid a pointer load
 	databases    uint32
 	commands     *commandSet
 }
 
 // deriveQuickPatterns builds u.quick and u.quickCommands from the user's selectors.
-func (u *User) deriveQuickRights() {
+func (u *User) deriveQuickPatterns() {
 	for _, s := range u.selectors {
 		commands := s.table.oneKey
 		for i := range commands {
@@ -36,7 +36,7 @@ func (u *User) deriveQuickRights() {
 		}
 		for i := range s.keys {
 			p := &s.keys[i]
-			u.quick = append(u.quick, quickRight{*p.compiled(), databases, &commands[p.use]})
+			u.quick = append(u.quick, quickPattern{*p.compiled(), databases, &commands[p.use]})
 		}
 	}
 }

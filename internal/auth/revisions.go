@@ -153,16 +153,16 @@ func (s *Users) Expired(revision uint64) bool {
 
 // epoch holds the context returned by Users.Epoch and the function that cancels it.
 type epoch struct {
-	ctx context.Context
-	end context.CancelFunc
+	ctx    context.Context
+	cancel context.CancelFunc
 }
 
 func newEpoch() *epoch {
-	ctx, end := context.WithCancel(context.Background())
-	return &epoch{ctx, end}
+	ctx, cancel := context.WithCancel(context.Background())
+	return &epoch{ctx, cancel}
 }
 
-func (s *Users) endEpoch() { s.epoch.Swap(newEpoch()).end() }
+func (s *Users) endEpoch() { s.epoch.Swap(newEpoch()).cancel() }
 
 // Epoch returns a context that is canceled when this server discovers that it has been using an
 // expired revision. The server must then abandon any work that it has accepted for other servers. A
@@ -200,9 +200,9 @@ func (s *Users) Revoked(u *User, loginAt time.Time) bool {
 	}
 	r := s.revisions.Load()
 	lateLogin := !u.Guest && !now.acceptsAll(u.credentials) && r.expiredAt(u.revision, loginAt)
-	change := now.rightsChange
-	lateRights := change.revision >= max(u.revision, 1) && r.expiredAt(change.revision, change.at)
-	return lateLogin || lateRights
+	change := now.permsChange
+	latePerms := change.revision >= max(u.revision, 1) && r.expiredAt(change.revision, change.at)
+	return lateLogin || latePerms
 }
 
 // Outdated is like Revoked but is meant for a single long-running request that cannot recheck its
@@ -215,7 +215,7 @@ func (s *Users) Outdated(u *User, loginAt time.Time) bool {
 // changedSince reports whether the login has been revoked or the user's permissions have changed.
 func (s *Users) changedSince(u *User, loginAt time.Time) bool {
 	now := s.Current(u)
-	return now == nil || now.rights != u.rights || s.Revoked(u, loginAt)
+	return now == nil || now.perms != u.perms || s.Revoked(u, loginAt)
 }
 
 // While returns a context that is canceled shortly after holds starts to return false. holds should

@@ -15,7 +15,7 @@ func usersWithAnn(t *testing.T) *Users {
 	return s
 }
 
-func TestLearn_NeverGoesBackAndWaitsForFollow(t *testing.T) {
+func TestLearn_IgnoresOlderRevisionsAndWaitsForFollow(t *testing.T) {
 	s := NewUsers(types.Table(), false)
 	must(t, s.Learn(wire.UsersUpdate{Revision: 3, Document: "user bob on nopass"}))
 	if s.Known() {
@@ -50,7 +50,7 @@ func TestExpired_IsNotPostponedByLaterChanges(t *testing.T) {
 // A server that learns of a change late may have served clients using outdated users. Revoked must
 // report only the sessions that this could have affected: logins with a password that had already
 // been removed, and users whose permissions changed.
-func TestRevoked_EndsOnlyWhatALateServerMayHaveAllowedWrongly(t *testing.T) {
+func TestRevoked_ReportsOnlyLoginsAffectedByALateChange(t *testing.T) {
 	const timely, late = time.Second, time.Minute
 	for _, tc := range []struct {
 		rules               string
@@ -81,7 +81,7 @@ func TestRevoked_EndsOnlyWhatALateServerMayHaveAllowedWrongly(t *testing.T) {
 	}
 }
 
-func TestEpoch_EndsOnlyWithALateChange(t *testing.T) {
+func TestEpoch_IsCanceledOnlyByALateChange(t *testing.T) {
 	for ago, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
 		s := usersWithAnn(t)
 		work, cancel := s.InEpoch(t.Context())

@@ -28,7 +28,7 @@ var (
 // contain a password, so it must be shown only to the client that sent the rule.
 type RuleError struct {
 	Rule  string
-	Place int // position of the rule, starting at 1
+	Index int // position of the rule, starting at 1
 	Err   error
 }
 
@@ -49,7 +49,7 @@ type dialect struct {
 	iterations  int  // PBKDF2 iterations for >password rules; 0 means SHA-256
 	// hashed caches hashes by password, so that an edit that has to be retried does not hash its
 	// passwords again. It may be nil.
-	hashed map[string]stored
+	hashed map[string]pwHash
 	// lenient accepts a key pattern after ~*, which Redis writes when saving but rejects when
 	// loading.
 	lenient bool
@@ -90,17 +90,17 @@ func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 	}
 	for i := 0; i < len(rules); i++ {
 		rule := rules[i]
-		place := i + 1
+		index := i + 1
 		if strings.HasPrefix(rule, "(") { // a selector can span several arguments
 			n := slices.IndexFunc(rules[i:], func(word string) bool { return strings.HasSuffix(word, ")") })
 			if n < 0 {
-				return nil, &RuleError{Rule: rule, Place: place, Err: errUnmatched}
+				return nil, &RuleError{Rule: rule, Index: index, Err: errUnmatched}
 			}
 			rule = strings.Join(rules[i:i+n+1], " ")
 			i += n
 		}
 		if err := e.apply(rule); err != nil {
-			return nil, &RuleError{Rule: rule, Place: place, Err: err}
+			return nil, &RuleError{Rule: rule, Index: index, Err: err}
 		}
 	}
 	e.user.bytes = e.bytes
@@ -175,7 +175,7 @@ func (e *editor) addPassword(rule string) error {
 	if len(u.passwords) == maxPasswords {
 		return errPasswords
 	}
-	var added stored
+	var added pwHash
 	var err error
 	if rule[0] == '#' {
 		added, err = parseHash(rule[1:])
@@ -192,7 +192,7 @@ func (e *editor) addPassword(rule string) error {
 	return nil
 }
 
-func (e *editor) hash(password string) (stored, error) {
+func (e *editor) hash(password string) (pwHash, error) {
 	if p, ok := e.hashed[password]; ok {
 		return p, nil
 	}
@@ -217,7 +217,7 @@ func (e *editor) removePassword(rule string) error {
 		removed = passwords{hash}
 	}
 	before := len(u.passwords)
-	u.passwords = slices.DeleteFunc(u.passwords, func(p stored) bool { return slices.ContainsFunc(removed, p.equal) })
+	u.passwords = slices.DeleteFunc(u.passwords, func(p pwHash) bool { return slices.ContainsFunc(removed, p.equal) })
 	if len(u.passwords) == before {
 		return errNoPassword
 	}

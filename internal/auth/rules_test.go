@@ -28,7 +28,7 @@ func userWith(t testing.TB, rules string) *User {
 const hashOfP = "148de9c5a7a44d19e56cd9ae1a554bf67847afb0c58f6e12fa29ac7ddfca9940"
 
 // The expected lines are the output of Valkey 9.1.2.
-func TestRules_AreListedAsByValkey(t *testing.T) {
+func TestRules_ListingMatchesValkey(t *testing.T) {
 	for rules, want := range map[string]string{
 		"":                                     "off resetchannels -@all",
 		"on nopass allkeys allchannels +@all":  "on nopass ~* &* +@all",
@@ -51,7 +51,7 @@ func TestRules_AreListedAsByValkey(t *testing.T) {
 	}
 }
 
-func TestRules_AreRefusedWithTheReasonOfRedis(t *testing.T) {
+func TestRules_AreRejectedWithRedisErrors(t *testing.T) {
 	for rules, want := range map[string]error{
 		"nonsense": errSyntax, "%X~a": errSyntax, "%~": errSyntax, "(on)": errSyntax, ")": errSyntax,
 		"db=": errSyntax, "db=1,": errSyntax, "+get|": errSyntax, "db=-1": errDatabase,
@@ -87,7 +87,7 @@ func randomRules(random *rand.Rand) (rules []string) {
 	return rules
 }
 
-func TestStoredUsers_HaveTheRightsThatWereSet(t *testing.T) {
+func TestStoredUsers_KeepTheirPermissions(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	d := fast()
 	reader := d

@@ -97,7 +97,7 @@ func (s *selector) allowsChannel(name []byte, isPattern bool) bool {
 }
 
 // Permissions describes one selector in terms of its rules, as shown by ACL GETUSER.
-type Rights struct {
+type Permissions struct {
 	Commands, Keys, Channels []string
 	Databases                string // "alldbs", a list such as "db=0,1", or empty for none
 }
@@ -105,8 +105,8 @@ type Rights struct {
 // AllDatabases is the value of Permissions.Databases for a selector that allows every database.
 const AllDatabases = "alldbs"
 
-func (s *selector) describe() Rights {
-	r := Rights{Commands: s.commandRules, Databases: AllDatabases}
+func (s *selector) describe() Permissions {
+	r := Permissions{Commands: s.commandRules, Databases: AllDatabases}
 	marks := [...]string{UseRead: "%R~", UseWrite: "%W~", readWrite: "~"}
 	for _, p := range s.keys {
 		r.Keys = append(r.Keys, marks[p.use]+p.text)

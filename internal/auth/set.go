@@ -91,7 +91,7 @@ func (s userSet) changesTo(next userSet) string {
 			verb = "remove "
 		case was.enabled && !now.enabled:
 			verb = "disable "
-		case was.rights == now.rights:
+		case was.perms == now.perms:
 			verb = "change the credentials of "
 		case was.sameLogin(now.credentials):
 			verb = "change the permissions of "
@@ -117,12 +117,12 @@ func (s userSet) summary() string {
 // shortList joins items with commas, truncating the list so that it fits on one log line. It
 // returns "none" for an empty list.
 func shortList(items []string) string {
-	const most = 30
+	const limit = 30
 	switch {
 	case len(items) == 0:
 		return "none"
-	case len(items) > most:
-		return fmt.Sprintf("%s, and %d more", strings.Join(items[:most], ", "), len(items)-most)
+	case len(items) > limit:
+		return fmt.Sprintf("%s, and %d more", strings.Join(items[:limit], ", "), len(items)-limit)
 	}
 	return strings.Join(items, ", ")
 }

@@ -9,16 +9,16 @@ import (
 )
 
 // standalone starts a node that has no peer port and therefore cannot be part of a larger cluster.
-func (r *register) standalone(file, password string) *testNode {
+func (r *fakeMeta) standalone(file, password string) *testNode {
 	n := r.add(file, password)
 	n.settings.PeerAddr = config.PeerNone
 	n.restart()
 	return n
 }
 
-func TestStandalone_ANewRequirePassReplacesThePasswordOfAClient(t *testing.T) {
+func TestStandalone_NewRequirePassOverridesPasswordSetByClient(t *testing.T) {
 	for _, file := range []string{"", "user ops on >a ~* &* +@all\n"} {
-		inBubble(t, func(t *testing.T, r *register) {
+		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			n := r.standalone(file, "a")
 			n.set("app on >a")
 			must(t, n.RequirePass(t.Context(), everybody, "b"))
@@ -33,8 +33,8 @@ func TestStandalone_ANewRequirePassReplacesThePasswordOfAClient(t *testing.T) {
 	}
 }
 
-func TestStandalone_ANewRequirePassIsAppliedAfterAStopThatLeftTheRecordBehind(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestStandalone_NewRequirePassIsAppliedDespiteStaleRecord(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.standalone("", "a")
 		record := n.record
 		n.set("app on >a")
@@ -46,8 +46,8 @@ func TestStandalone_ANewRequirePassIsAppliedAfterAStopThatLeftTheRecordBehind(t 
 	})
 }
 
-func TestStandalone_AnEditOfRedisConfReplacesOnlyItsUsers(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestStandalone_RedisConfEditReplacesOnlyEditedUsers(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.standalone("", "a")
 		n.settings.InlineUsers = "user edited on >a\nuser removed on >a\nuser same on >a\n"
 		n.restart()
@@ -64,12 +64,12 @@ func TestStandalone_AnEditOfRedisConfReplacesOnlyItsUsers(t *testing.T) {
 }
 
 func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.standalone("", "a")
 		n.settings.RequirePass = ""
 		n.settings.InlineUsers = "user default on nopass ~* &* +@all\n"
 		n.restart()
-		if err := <-n.ended; !errors.Is(err, errWouldOpen) || n.Known() {
+		if err := <-n.runErr; !errors.Is(err, errWouldOpen) || n.Known() {
 			t.Fatalf("Run() = %v and Known() = %t, want errWouldOpen and false", err, n.Known())
 		}
 		n.settings.RequirePass = "b" // as the error advises
@@ -83,8 +83,8 @@ func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testi
 	})
 }
 
-func TestRemovedCommands_NoRuleBringsThemBack(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *register) {
+func TestRemovedCommands_CannotBeEnabledByRules(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("", "")
 		n.settings.RemovedCommands = "-flushall -get"
 		n.restart()

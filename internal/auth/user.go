@@ -26,13 +26,13 @@ type User struct {
 	Guest bool
 
 	quickCommands commandSet // commands eligible for the fast path; see quick.go
-	quick         []quickRight
+	quick         []quickPattern
 
 	all       bool        // some selector allows everything
 	writes    bool        // some selector allows a write
 	selectors []*selector // the first holds the rules outside parentheses
 	also      *User       // must also allow each request; see Narrow
-	rights    string      // the selectors as rule text, for sending to other nodes
+	perms     string      // the selectors as rule text, for sending to other nodes
 	bytes     int         // approximate memory used by the selectors
 
 	credentials
@@ -47,7 +47,7 @@ type User struct {
 	revision uint64
 	// permsChange records the last revision in which the user had different permissions, and when
 	// this server stopped using that revision. It is zero if the permissions have never changed.
-	rightsChange replacement
+	permsChange replacement
 }
 
 // credentials determines who can log in as a user.
@@ -59,7 +59,7 @@ type credentials struct {
 
 func (c credentials) sameLogin(other credentials) bool {
 	return c.enabled == other.enabled && c.noPassword == other.noPassword &&
-		slices.EqualFunc(c.passwords, other.passwords, stored.equal)
+		slices.EqualFunc(c.passwords, other.passwords, pwHash.equal)
 }
 
 // HasSameLogin reports whether two versions of a user have identical credentials.
@@ -68,13 +68,13 @@ func (u *User) HasSameLogin(other *User) bool { return u.sameLogin(other.credent
 // sharesLogin reports whether c is identical to earlier, or still accepts at least one of earlier's
 // passwords.
 func (c credentials) sharesLogin(earlier credentials) bool {
-	isEarlier := func(p stored) bool { return slices.ContainsFunc(earlier.passwords, p.equal) }
+	isEarlier := func(p pwHash) bool { return slices.ContainsFunc(earlier.passwords, p.equal) }
 	return c.sameLogin(earlier) || (c.enabled && slices.ContainsFunc(c.passwords, isEarlier))
 }
 
 // acceptsAll reports whether c accepts every password that earlier accepted.
 func (c credentials) acceptsAll(earlier credentials) bool {
-	withdrawn := func(p stored) bool { return !slices.ContainsFunc(c.passwords, p.equal) }
+	withdrawn := func(p pwHash) bool { return !slices.ContainsFunc(c.passwords, p.equal) }
 	keepsPasswords := !earlier.noPassword && !slices.ContainsFunc(earlier.passwords, withdrawn)
 	return c.enabled && (c.noPassword || keepsPasswords)
 }
@@ -94,8 +94,8 @@ func (u *User) derive() {
 		allData := s.allowsPrefix(nil, readWrite) && s.allChannels && s.allowsAllDatabases()
 		u.all = u.all || (allData && s.commands == *s.table.categories["all"])
 	}
-	u.rights = joinWords(rulesOf(u.selectors))
-	u.deriveQuickRights()
+	u.perms = joinWords(rulesOf(u.selectors))
+	u.deriveQuickPatterns()
 }
 
 // without returns a copy of the user with the given deny rules, such as -flushall, appended to
@@ -189,8 +189,8 @@ func (u *User) SeesChannel(name []byte) bool {
 // Description describes a user as shown by ACL GETUSER.
 type Description struct {
 	Flags     []string
-	Passwords []string // password hashes
-	Selectors []Rights // the first holds the rules outside parentheses
+	Passwords []string      // password hashes
+	Selectors []Permissions // the first holds the rules outside parentheses
 }
 
 // Describe returns the user's description. u must have been obtained from a Users.

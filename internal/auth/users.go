@@ -105,7 +105,7 @@ func (s *Users) Follow() error {
 
 // Clear removes all users until the next call to Follow, which causes their connections to be
 // closed.
-func (s *Users) Forget() {
+func (s *Users) Clear() {
 	s.learning.Lock()
 	defer s.learning.Unlock()
 	s.following = false
@@ -159,9 +159,9 @@ func (s *Users) replace(users userSet, revision uint64) {
 		u.revision = revision
 		if was := old.users[name]; was != nil && (missedNone || u.sharesLogin(was.credentials)) {
 			u.created = was.created
-			u.rightsChange = was.rightsChange
-			if u.rights != was.rights {
-				u.rightsChange = replacement{old.revision, time.Now()}
+			u.permsChange = was.permsChange
+			if u.perms != was.perms {
+				u.permsChange = replacement{old.revision, time.Now()}
 			}
 		}
 	}

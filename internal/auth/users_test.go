@@ -48,7 +48,7 @@ func writeFile(t *testing.T, fs vfs.FS, name, text string) {
 	}
 }
 
-func TestLogin_OnlyTheRightPasswordOfAKnownUserGetsIn(t *testing.T) {
+func TestLogin_RequiresKnownUserAndCorrectPassword(t *testing.T) {
 	s, _, _ := someUsers(t)
 	for _, tc := range []struct {
 		name, password string
@@ -88,7 +88,7 @@ func TestLogin_UnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
 	}
 }
 
-func TestLogin_RepeatedLoginIsRememberedAndANewGuessIsNot(t *testing.T) {
+func TestLogin_RepeatedLoginIsCachedButNewGuessIsNot(t *testing.T) {
 	s, _, spent := someUsers(t)
 	for i := range 3 {
 		spent.Store(0)
@@ -106,17 +106,17 @@ func TestLogin_RepeatedLoginIsRememberedAndANewGuessIsNot(t *testing.T) {
 	}
 }
 
-func TestLogin_RememberedLoginsAreBounded(t *testing.T) {
+func TestLogin_CachesAreBounded(t *testing.T) {
 	s := NewUsers(types.Table(), false)
 	must(t, s.Install("user ann on >right", 1))
 	tab := s.table.Load()
-	for i := range 2 * maxRemembered {
-		s.logins.remember([32]byte{byte(i), byte(i >> 8), byte(i >> 16)}, stored{})
+	for i := range 2 * maxCachedLogins {
+		s.logins.add([32]byte{byte(i), byte(i >> 8), byte(i >> 16)}, pwHash{})
 		s.Authenticate("ann", fmt.Sprint(i))
 	}
-	if len(s.logins.right) != maxRemembered || len(tab.attempts) != maxRemembered {
+	if len(s.logins.verified) != maxCachedLogins || len(tab.attempts) != maxCachedLogins {
 		t.Errorf("the caches hold %d successful and %d failed logins, want %d of each",
-			len(s.logins.right), len(tab.attempts), maxRemembered)
+			len(s.logins.verified), len(tab.attempts), maxCachedLogins)
 	}
 }
 
@@ -190,7 +190,7 @@ func TestLogin_WrongPasswordWorksAsSoonAsItIsSet(t *testing.T) {
 	}
 }
 
-func TestHash_OfARuleMayHaveTheSignThatHashPasswordPrints(t *testing.T) {
+func TestHash_RuleAcceptsPrefixPrintedByHashPassword(t *testing.T) {
 	s, _, _ := someUsers(t)
 	rule := "#" + hash(t, "next")
 	for _, step := range []struct {
@@ -306,7 +306,7 @@ func TestLogin_FailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
 	}
 }
 
-func BenchmarkRememberedLogin(b *testing.B) {
+func BenchmarkCachedLogin(b *testing.B) {
 	fs := vfs.NewMem()
 	f, _ := fs.Create("u")
 	fmt.Fprintf(f, "user a on #%s\n", hash(b, "x"))
@@ -326,7 +326,7 @@ func BenchmarkDerivation(b *testing.B) {
 	}
 }
 
-func TestInstall_EndsLoginsOfAUserWhoMayHaveBeenDeletedInAMissedRevision(t *testing.T) {
+func TestInstall_RevokesUserPossiblyDeletedInMissedRevision(t *testing.T) {
 	for _, tc := range []struct {
 		revision uint64
 		rules    string
@@ -360,7 +360,7 @@ func TestLogin_FailsIfThePasswordIsReplacedDuringTheCheck(t *testing.T) {
 // Many clients log in concurrently from different addresses, as when a deployment starts its pods.
 // They share one hash computation if the password is correct. If it is wrong, each address pays for
 // its own hash and token.
-func TestLogin_AddressesShareTheHashOfARightPasswordButNotOfAGuess(t *testing.T) {
+func TestLogin_AddressesShareHashOnlyForCorrectPassword(t *testing.T) {
 	const pods = 40
 	users := "user shop on #" + hash(t, "right")
 	for password, wantHashes := range map[string]int64{"right": 1, "guess": pods} {
@@ -398,7 +398,7 @@ func TestLogin_AddressesShareTheHashOfARightPasswordButNotOfAGuess(t *testing.T)
 	}
 }
 
-func TestLogin_IsRememberedWhileTheUserHasThePassword(t *testing.T) {
+func TestLogin_StaysCachedWhilePasswordIsValid(t *testing.T) {
 	s, _, spent := someUsers(t)
 	_, err := s.Authenticate("alice", "wonder")
 	must(t, err)

@@ -93,14 +93,14 @@ func start() Position { return Position{{Partition: 0}, {Partition: 1}, {Partiti
 
 // orderChecker verifies that transactions are complete and that each partition's records arrive in
 // log order.
-type judge struct {
+type orderChecker struct {
 	t    *rapid.T
 	logs *logs
 	last map[int]uint64
 	seen []int // sequence numbers of the delivered writes
 }
 
-func (j *judge) each(txn *Transaction) error {
+func (j *orderChecker) each(txn *Transaction) error {
 	write := txn.Parts[0].Ops[0]
 	if (len(txn.Parts) != j.logs.parts[write]) != txn.Partial {
 		j.t.Fatalf("write %d has %d of %d parts, but Partial = %v",
@@ -119,10 +119,10 @@ func (j *judge) each(txn *Transaction) error {
 
 // The merge is interrupted at random points and resumed from the text form of its position. Every
 // write must still be delivered exactly once, with all of its parts.
-func TestMerger_DeliversEachWriteOnceAndWholeAlsoFromItsOwnPosition(t *testing.T) {
+func TestMerger_DeliversEachWriteExactlyOnceAcrossResumes(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		l, _ := drawLogs(t)
-		j := judge{t: t, logs: l, last: map[int]uint64{}}
+		j := orderChecker{t: t, logs: l, last: map[int]uint64{}}
 		errPause := errors.New("pause")
 		for position, err := start(), errPause; err != nil; {
 			m := NewMerger(position)
@@ -146,7 +146,7 @@ func TestMerger_DeliversEachWriteOnceAndWholeAlsoFromItsOwnPosition(t *testing.T
 func TestMerger_BeginsBetweenThePartsOfABatch(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		l, uneven := drawLogs(t)
-		j := judge{t: t, logs: l, last: map[int]uint64{}}
+		j := orderChecker{t: t, logs: l, last: map[int]uint64{}}
 		var end Position
 		for p, index := range l.last {
 			end = append(end, Cursor{Partition: p, Index: index})
@@ -158,10 +158,10 @@ func TestMerger_BeginsBetweenThePartsOfABatch(t *testing.T) {
 	})
 }
 
-func TestMerger_StopAtOnePartKeepsBackTheWholeBatch(t *testing.T) {
+func TestMerger_StopAtOnePartHoldsBackTheWholeBatch(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		l, _ := drawLogs(t)
-		j := judge{t: t, logs: l, last: map[int]uint64{}}
+		j := orderChecker{t: t, logs: l, last: map[int]uint64{}}
 		m := NewMerger(start())
 		m.Stop = func(partition int, r *Record) bool { return partition == 1 && r.Time == 3 }
 		err := Drain(context.Background(), l, m, func(txn *Transaction) error {
@@ -194,7 +194,7 @@ func TestMerger_IsCompleteUpToTheTimeOfItsSlowestPartition(t *testing.T) {
 	}
 }
 
-func TestTransaction_HasEachFlushOnceBetweenTheCommandsOfAllParts(t *testing.T) {
+func TestTransaction_CommandsIncludeEachFlushOnceAndInOrder(t *testing.T) {
 	part := func(names ...string) Part {
 		r := &Record{}
 		for _, name := range names {
@@ -217,12 +217,12 @@ func TestTransaction_HasEachFlushOnceBetweenTheCommandsOfAllParts(t *testing.T) 
 	}
 }
 
-var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6}, Lineage: Lineage{{1, 0}, {7, 2}}, Records: []Record{
+var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6}, Timelines: TimelineHistory{{1, 0}, {7, 2}}, Records: []Record{
 	{Index: 5, Time: 1766080012345, Ops: []byte("ops"), AllKeys: true, Batch: Batch{BatchID{2, 7}, []Member{{0, 0}, {3, 0}}}},
 	{Index: 8, Time: 1766080000000, Ops: []byte{}, Split: Split{Into: 4, At: 8192}, TimeBefore: 1766080012345},
 }}
 
-func TestFile_ReturnsItsPageOrReportsDamage(t *testing.T) {
+func TestFile_RoundTripsAndDetectsCorruption(t *testing.T) {
 	head := samplePage
 	head.Records = nil
 	records := samplePage.Append(nil)[len(head.Append(nil)):]
@@ -240,10 +240,10 @@ func TestFile_ReturnsItsPageOrReportsDamage(t *testing.T) {
 	for at := range file {
 		flipped := bytes.Clone(file)
 		flipped[at] ^= 4
-		if _, err := read(flipped); err != ErrDamaged {
+		if _, err := read(flipped); err != ErrCorrupt {
 			t.Errorf("read with a bit flipped in byte %d: error = %v, want ErrCorrupt", at, err)
 		}
-		if _, err := read(file[:at]); err != ErrDamaged && (at != HeaderBytes || err != io.EOF) {
+		if _, err := read(file[:at]); err != ErrCorrupt && (at != HeaderBytes || err != io.EOF) {
 			t.Errorf("read of a file truncated to %d bytes: error = %v, want ErrCorrupt", at, err)
 		}
 	}
@@ -259,8 +259,8 @@ func TestPosition_NamesEachTimelineOnce(t *testing.T) {
 	}
 }
 
-func TestLineage_RefusesACursorAfterAFork(t *testing.T) {
-	l := Lineage{{1, 0}, {7, 10}, {8, 20}}
+func TestTimelineHistory_RejectsACursorAfterAFork(t *testing.T) {
+	l := TimelineHistory{{1, 0}, {7, 10}, {8, 20}}
 	for c, valid := range map[Cursor]bool{
 		{Index: 9, Timeline: 1}: true, {Index: 10, Timeline: 1}: false, {Index: 19, Timeline: 7}: true,
 		{Index: 20, Timeline: 7}: false, {Index: 15, Timeline: 9}: false, {Index: 15}: true,
@@ -291,7 +291,7 @@ func TestFileName_RoundTrips(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(samplePage.Append(nil))
-	f.Add((&End{Cursor{1, 2, BatchID{3, 4}, 7}, []Cursor{{Partition: 5, Index: 2}}, samplePage.Lineage}).Append(nil))
+	f.Add((&End{Cursor{1, 2, BatchID{3, 4}, 7}, []Cursor{{Partition: 5, Index: 2}}, samplePage.Timelines}).Append(nil))
 	f.Add((&Command{Database: 1, Args: [][]byte{[]byte("DEL"), []byte("k")}, Keys: []int{1}}).Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = DecodeEnd(b)

@@ -44,7 +44,7 @@ func DecodeCommands(ops []byte) (commands []Command, err error) {
 			c.Args[i] = d.Bytes()
 		}
 		if d.Failed || highest >= len(c.Args) {
-			return nil, ErrDamaged
+			return nil, ErrCorrupt
 		}
 		commands = append(commands, c)
 	}

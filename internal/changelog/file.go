@@ -37,7 +37,7 @@ func CheckHeader(r io.ReaderAt, partition int) error {
 		return err
 	}
 	if !slices.Equal(header, AppendHeader(nil, partition)) {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func ReadBlockHead(r io.ReaderAt, offset, size int64) (h BlockHead, err error) {
 	length := le.Uint32(b)
 	h = BlockHead{d.Number(), d.Number(), offset + blockHeaderBytes + int64(length), le.Uint32(b[4:])}
 	if d.Failed || h.Next > size || length > math.MaxInt32 {
-		return BlockHead{}, ErrDamaged
+		return BlockHead{}, ErrCorrupt
 	}
 	return h, nil
 }
@@ -117,7 +117,7 @@ func (h BlockHead) readPage(r io.ReaderAt, offset int64, buffer []byte) ([]byte,
 		return nil, err
 	}
 	if crc32.Checksum(b, castagnoli) != h.checksum {
-		return nil, ErrDamaged
+		return nil, ErrCorrupt
 	}
 	return b, nil
 }
@@ -129,7 +129,7 @@ func readAt(r io.ReaderAt, b []byte, offset int64) error {
 	case n == len(b):
 		return nil
 	case err == io.EOF:
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	return err
 }

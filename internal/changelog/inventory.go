@@ -119,7 +119,7 @@ type Inventory struct {
 //
 // Partitions whose newest records are not preceded by a base snapshot are returned in missing and
 // do not affect since.
-func Reach(partitions int, spans []Span, stalls []Stall) (since int64, lacking []int) {
+func Reach(partitions int, spans []Span, stalls []Stall) (since int64, missing []int) {
 	spans = slices.SortedFunc(slices.Values(spans), func(a, b Span) int { return cmp.Compare(b.Last, a.Last) })
 	// Each element is the union of the spans that connect to the partition's newest span without a
 	// gap.
@@ -141,12 +141,12 @@ func Reach(partitions int, spans []Span, stalls []Stall) (since int64, lacking [
 	}
 	for partition, c := range chains {
 		if c == nil || c.Since == NoBaseSnapshot {
-			lacking = append(lacking, partition)
+			missing = append(missing, partition)
 		} else {
 			since = max(since, c.Since)
 		}
 	}
-	return since, lacking
+	return since, missing
 }
 
 // NewestSpans returns the most recent span of each partition, keyed by partition number.

@@ -5,14 +5,14 @@ import (
 	"testing"
 )
 
-func TestReach_JoinsTheSpansOfNodesButNoGap(t *testing.T) {
-	since, lacking := Reach(4, []Span{
+func TestReach_JoinsSpansFromSeveralNodesUpToAGap(t *testing.T) {
+	since, missing := Reach(4, []Span{
 		{0, 0, 50, 0, 0}, {0, 60, 80, 700, 0}, {0, 75, 99, 900, 0}, // a gap from 50 to 60
 		{1, 5, 20, 300, 0}, {1, 20, 30, NoBaseSnapshot, 0},
 		{2, 0, 10, 0, 0}, {2, 12, 12, NoBaseSnapshot, 0},
 	}, nil)
-	if since != 700 || !slices.Equal(lacking, []int{2, 3}) {
-		t.Errorf("Reach() = %d, %v, want 700, [2 3]", since, lacking)
+	if since != 700 || !slices.Equal(missing, []int{2, 3}) {
+		t.Errorf("Reach() = %d, %v, want 700, [2 3]", since, missing)
 	}
 }
 

@@ -29,7 +29,7 @@ func ReadBlockLazily(r io.ReaderAt, offset, size int64) (p Page, next int64, err
 		return p, 0, err
 	}
 	if checksum.Sum32() != h.checksum {
-		return p, 0, ErrDamaged
+		return p, 0, ErrCorrupt
 	}
 	p, err = DecodePageLazily(r, start, h.Next)
 	return p, h.Next, err
@@ -63,7 +63,7 @@ func DecodePageLazily(r io.ReaderAt, start, end int64) (Page, error) {
 		p.Records = append(p.Records, record)
 	}
 	if w.Failed || previous > p.Last {
-		return Page{}, cmp.Or(w.err, ErrDamaged)
+		return Page{}, cmp.Or(w.err, ErrCorrupt)
 	}
 	return p, nil
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsDamage(t *testing.T) {
+func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsCorruption(t *testing.T) {
 	sizes := []int{3, LargeOpsBytes + 1, 0, LargeOpsBytes, 600_000, 600_000, 3 * LargeOpsBytes}
 	var records []byte
 	for i, size := range sizes {
@@ -35,7 +35,7 @@ func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsDamage(t *testing.T) {
 		t.Error("re-encoded records differ from the originals")
 	}
 	block[len(block)-1]++
-	if _, _, err := ReadBlockLazily(bytes.NewReader(block), 0, int64(len(block))); !errors.Is(err, ErrDamaged) {
+	if _, _, err := ReadBlockLazily(bytes.NewReader(block), 0, int64(len(block))); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("ReadBlockLazily with corrupt ops: error = %v, want ErrCorrupt", err)
 	}
 }

@@ -48,10 +48,10 @@ type Merger struct {
 // queue holds the records of one partition that have not been delivered yet.
 type queue struct {
 	Cursor
-	records  []Record
-	last     uint64  // Page.Last of the current page
-	complete int64   // Page.Complete of the current page
-	lineage  Lineage // Page.Timelines of the current page
+	records   []Record
+	last      uint64          // Page.Last of the current page
+	complete  int64           // Page.Complete of the current page
+	timelines TimelineHistory // Page.Timelines of the current page
 	// delivered is a time, in Unix milliseconds, such that every write acknowledged before it has
 	// been delivered.
 	delivered int64
@@ -122,13 +122,13 @@ func (m *Merger) Add(partition int, page Page) error {
 	if q == nil || len(q.records) > 0 || page.After != q.Index {
 		return fmt.Errorf("partition %d: received the page after index %d out of order", partition, page.After)
 	}
-	if err := page.Lineage.Check(q.Cursor); err != nil {
+	if err := page.Timelines.Check(q.Cursor); err != nil {
 		return err
 	}
 	if page.Passed.Compare(q.Passed) > 0 {
 		q.Passed = page.Passed
 	}
-	q.lineage = page.Lineage
+	q.timelines = page.Timelines
 	q.records = page.Records
 	q.last = page.Last
 	q.complete = page.Complete
@@ -140,7 +140,7 @@ func (m *Merger) Add(partition int, page Page) error {
 // if the read failed and the timelines differ, it returns the more informative *TimelineError.
 func (m *Merger) addResult(partition int, page Page, err error) error {
 	if err != nil {
-		return cmp.Or(page.Lineage.Check(m.byNumber[partition].Cursor), err)
+		return cmp.Or(page.Timelines.Check(m.byNumber[partition].Cursor), err)
 	}
 	return m.Add(partition, page)
 }
@@ -148,7 +148,7 @@ func (m *Merger) addResult(partition int, page Page, err error) error {
 // moveTo advances the cursor to an index within the current page.
 func (q *queue) moveTo(index uint64) {
 	q.Index = index
-	q.Timeline = q.lineage.At(index)
+	q.Timeline = q.timelines.At(index)
 }
 
 // endPage advances the cursor to the end of the current page if all of its records have been

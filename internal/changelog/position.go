@@ -89,7 +89,7 @@ func (p Position) Check(ends []End) error {
 		if c == nil {
 			continue
 		}
-		if err := end.Lineage.Check(*c); err != nil {
+		if err := end.Timelines.Check(*c); err != nil {
 			return err
 		}
 	}
@@ -108,7 +108,7 @@ type End struct {
 	Children []Cursor
 	// Timelines is the partition's timeline history. Its last branch may start after Index, in
 	// which case the next entry will be the first on that branch.
-	Lineage Lineage
+	Timelines TimelineHistory
 }
 
 // Append appends the encoding of e to dst.
@@ -117,7 +117,7 @@ func (e *End) Append(dst []byte) []byte {
 	for _, child := range e.Children {
 		dst = varint.Append(dst, uint64(child.Partition), child.Index)
 	}
-	return e.Lineage.Append(dst)
+	return e.Timelines.Append(dst)
 }
 
 // DecodeEnd decodes the output of End.Append. It returns ErrCorrupt if b is malformed.
@@ -127,10 +127,10 @@ func DecodeEnd(b []byte) (e End, err error) {
 	for range d.Count(2) {
 		e.Children = append(e.Children, Cursor{Partition: d.below(MaxPartitions), Index: d.Number()})
 	}
-	e.Lineage = d.lineage()
-	e.Timeline = e.Lineage.At(e.Index)
+	e.Timelines = d.timelineHistory()
+	e.Timeline = e.Timelines.At(e.Index)
 	if d.Failed || len(d.Unread) > 0 {
-		return End{}, ErrDamaged
+		return End{}, ErrCorrupt
 	}
 	return e, nil
 }

@@ -55,7 +55,7 @@ func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int6
 		}
 	}
 	if d.Failed {
-		return Page{}, 0, ErrDamaged
+		return Page{}, 0, ErrCorrupt
 	}
 	return p, h.Next, nil
 }

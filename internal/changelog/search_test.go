@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestSearch_ReturnsMatchesAndTheEndsOfABlock(t *testing.T) {
+func TestSearch_ReturnsMatchesAndTheFirstAndLastRecords(t *testing.T) {
 	other := Record{Ops: []byte("other")}
 	flush := Record{Ops: []byte("f"), AllKeys: true}
 	large := strings.Repeat("x", 5*256<<10-1) // text appended to this straddles a chunk boundary

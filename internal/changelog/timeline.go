@@ -42,14 +42,14 @@ type Branch struct {
 
 // A TimelineHistory lists the branches of a log, or of part of a log, from oldest to newest. Values
 // are shared and must not be modified.
-type Lineage []Branch
+type TimelineHistory []Branch
 
 // maxBranches is the maximum length of a TimelineHistory. Each election adds two branches.
 const maxBranches = 1024
 
 // With returns l extended by b, or l itself if it already ends on b's timeline. The oldest branches
 // are discarded to stay within maxBranches.
-func (l Lineage) With(b Branch) Lineage {
+func (l TimelineHistory) With(b Branch) TimelineHistory {
 	if l.Newest() == b.Timeline {
 		return l
 	}
@@ -57,15 +57,15 @@ func (l Lineage) With(b Branch) Lineage {
 }
 
 // Newest returns the most recent timeline, or 0 if l is empty.
-func (l Lineage) Newest() Timeline { return l.At(math.MaxUint64) }
+func (l TimelineHistory) Newest() Timeline { return l.At(math.MaxUint64) }
 
 // upTo returns the number of branches that begin at or before index.
-func (l Lineage) upTo(index uint64) int {
+func (l TimelineHistory) upTo(index uint64) int {
 	return sort.Search(len(l), func(i int) bool { return l[i].From > index })
 }
 
 // At returns the timeline of the entry at index, or 0 if the history does not go back that far.
-func (l Lineage) At(index uint64) Timeline {
+func (l TimelineHistory) At(index uint64) Timeline {
 	if n := l.upTo(index); n > 0 {
 		return l[n-1].Timeline
 	}
@@ -73,12 +73,14 @@ func (l Lineage) At(index uint64) Timeline {
 }
 
 // Between returns the branches that cover the indexes from after through last.
-func (l Lineage) Between(after, last uint64) Lineage { return l[max(l.upTo(after)-1, 0):l.upTo(last)] }
+func (l TimelineHistory) Between(after, last uint64) TimelineHistory {
+	return l[max(l.upTo(after)-1, 0):l.upTo(last)]
+}
 
 // Check verifies that the log contains everything that a reader has seen up to cursor c, and
 // returns a *TimelineError otherwise. The cursor's timeline may be more recent than the timeline at
 // its index. The check always succeeds if the cursor has no timeline or l is empty.
-func (l Lineage) Check(c Cursor) error {
+func (l TimelineHistory) Check(c Cursor) error {
 	rest := l.Between(c.Index, math.MaxUint64)
 	if c.Timeline == 0 || len(l) == 0 ||
 		slices.ContainsFunc(rest, func(b Branch) bool { return b.Timeline == c.Timeline }) {
@@ -104,7 +106,7 @@ func (e *TimelineError) Error() string {
 // Contradicts reports whether the logs described by l and other are known to differ at or before
 // index, which l's log must have reached. The other log may be shorter, so the comparison goes no
 // further than the start of its newest branch.
-func (l Lineage) Contradicts(other Lineage, index uint64) bool {
+func (l TimelineHistory) Contradicts(other TimelineHistory, index uint64) bool {
 	if len(other) == 0 {
 		return false
 	}
@@ -116,16 +118,16 @@ func (l Lineage) Contradicts(other Lineage, index uint64) bool {
 
 // DecodeTimelineHistory decodes the output of TimelineHistory.Append. It returns nil if b is empty
 // or malformed.
-func DecodeLineage(b []byte) Lineage {
+func DecodeTimelineHistory(b []byte) TimelineHistory {
 	d := decoderOf(b)
-	if l := d.lineage(); !d.Failed {
+	if l := d.timelineHistory(); !d.Failed {
 		return l
 	}
 	return nil
 }
 
 // Append appends the encoding of l to dst.
-func (l Lineage) Append(dst []byte) []byte {
+func (l TimelineHistory) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(len(l)))
 	for _, b := range l {
 		dst = varint.Append(dst, uint64(b.Timeline), b.From)
@@ -133,7 +135,7 @@ func (l Lineage) Append(dst []byte) []byte {
 	return dst
 }
 
-func (d *decoder) lineage() (l Lineage) {
+func (d *decoder) timelineHistory() (l TimelineHistory) {
 	for range d.Count(2) {
 		l = append(l, Branch{Timeline(d.AtMost(math.MaxUint32)), d.Number()})
 	}

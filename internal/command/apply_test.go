@@ -26,12 +26,12 @@ func find(t *store.Table, key string) (e store.Entry, ok bool) {
 
 // mustApply applies ops to table as a single entry with the given log index and timestamp, and
 // returns the outcome of each op.
-func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, ops ...[]byte) (results []outcomeOf) {
+func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, ops ...[]byte) (results []opOutcome) {
 	t.Helper()
 	entry := append(Begin(nil), bytes.Join(ops, nil)...)
 	SetCount(entry, len(ops))
 	SetTimestamp(entry, timestamp)
-	if err := theTable.Apply(table, index, entry, keepOutcomes(&results)); err != nil {
+	if err := theTable.Apply(table, index, entry, collectOutcomes(&results)); err != nil {
 		t.Fatal(err)
 	}
 	return results
@@ -79,7 +79,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 
 // Whether a key has expired depends on the timestamp of the log entry, not on the time at which the
 // entry is applied. Otherwise, a lagging follower would expire different keys than its leader.
-func TestApply_ExpiryIsJudgedByTheTimestamp(t *testing.T) {
+func TestApply_ExpiryUsesTheEntryTimestamp(t *testing.T) {
 	x := newMachine(t)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("k"), []byte("1"), PutOp{ExpireAt: 100}))
 	if r := mustApply(t, x.table, 2, 99, AppendIncr(nil, []byte("k"), 1, 0))[0]; r.n != 2 || r.expireAt != 100 {
@@ -109,7 +109,7 @@ func TestApply_ReturnsTheOldValueBeforeOverwritingIt(t *testing.T) {
 
 // String ops that read the value must return WrongType for a key of another type, and leave the key
 // unchanged. A plain put, delete or expire works on any type.
-func TestApply_OtherKindsAreLeftAlone(t *testing.T) {
+func TestApply_StringOpsRejectOtherTypes(t *testing.T) {
 	const otherKind = 7
 	key := []byte("k")
 	for name, c := range map[string]struct {
@@ -156,7 +156,7 @@ func TestFlush_EmptiesTheTableAndReturnsOK(t *testing.T) {
 // An entry with several ops is applied atomically. A writer repeatedly sets three keys to the same
 // value in one entry, and a reader that locks the stripes of all three keys must always see equal
 // values.
-func TestBatch_IsSeenWholeOrNotAtAll(t *testing.T) {
+func TestBatch_IsAtomicForReaders(t *testing.T) {
 	x := newMachine(t)
 	keys := [][]byte{[]byte("first"), []byte("second"), []byte("third")}
 	var mask uint64
@@ -325,7 +325,7 @@ func BenchmarkResolveAndEncodeSET(b *testing.B) {
 	}
 }
 
-func TestApply_EntryBornExpiredTakesNoMemory(t *testing.T) {
+func TestApply_DoesNotStoreAnAlreadyExpiredKey(t *testing.T) {
 	x := newMachine(t)
 	key := []byte("k")
 	for name, op := range map[string][]byte{
@@ -348,12 +348,12 @@ func TestApply_EntryBornExpiredTakesNoMemory(t *testing.T) {
 
 // lockRecorder is a Sink that records, for each result, whether any lock stripe of the table was
 // locked when the result was delivered.
-type locks struct {
-	t     *store.Table
-	taken []bool
+type lockRecorder struct {
+	t      *store.Table
+	locked []bool
 }
 
-func (l *locks) Result(int, *Result) {
+func (l *lockRecorder) Result(int, *Result) {
 	free := true
 	for i := range uint64(64) {
 		s := l.t.Stripe(i << 58)
@@ -363,10 +363,10 @@ func (l *locks) Result(int, *Result) {
 			free = false
 		}
 	}
-	l.taken = append(l.taken, !free)
+	l.locked = append(l.locked, !free)
 }
 
-func TestBatch_IsInvisibleUntilAllOfItIsDone(t *testing.T) {
+func TestBatch_HoldsLocksUntilAllOpsAreApplied(t *testing.T) {
 	table := store.New(store.Options{Stripes: 4})
 	defer table.Close()
 	e := Begin(nil)
@@ -374,11 +374,11 @@ func TestBatch_IsInvisibleUntilAllOfItIsDone(t *testing.T) {
 		e = AppendPut(e, fmt.Appendf(nil, "key-%d", i), []byte("v"), PutOp{})
 	}
 	SetCount(e, 20)
-	l := &locks{t: table}
+	l := &lockRecorder{t: table}
 	if err := theTable.Apply(table, 1, e, l); err != nil {
 		t.Fatal(err)
 	}
-	if len(l.taken) != 20 || slices.Contains(l.taken, false) {
-		t.Errorf("stripe locked at each result = %v, want true for all 20 results", l.taken)
+	if len(l.locked) != 20 || slices.Contains(l.locked, false) {
+		t.Errorf("stripe locked at each result = %v, want true for all 20 results", l.locked)
 	}
 }

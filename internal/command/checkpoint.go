@@ -37,7 +37,7 @@ func (c *Call) check() {
 	if c.checkpoint == nil || c.checkpoint.MayContinue(steps) {
 		return
 	}
-	c.refusal = ErrWorkLimit
+	c.rejection = ErrWorkLimit
 	if c.index == 0 {
 		panic(stoppedRead{})
 	}
@@ -50,7 +50,7 @@ func (c *Call) do() {
 		return
 	}
 	defer func() {
-		if c.refusal == nil {
+		if c.rejection == nil {
 			return
 		}
 		if cause := recover(); cause != nil && cause != (stoppedRead{}) {

@@ -54,7 +54,7 @@ func BenchmarkPrefetch(b *testing.B) {
 	}
 }
 
-func TestEachKey_NamesTheKeysOfAnEntryInOrder(t *testing.T) {
+func TestEachKey_VisitsKeysInOrder(t *testing.T) {
 	e := AppendPut(BeginSession(nil, Session{Seq: 1}), []byte("a"), []byte("1"), PutOp{ExpireAt: 5})
 	e = AppendDelete(e, []byte("b"), DeleteOp{})
 	e = AppendClock(e)

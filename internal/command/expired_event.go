@@ -31,7 +31,7 @@ func (r *expiryReporter) begin(data Data, observer ChangeObserver) {
 }
 
 // add records that the write found an expired entry for key.
-func (r *expiryReporter) note(key []byte) {
+func (r *expiryReporter) add(key []byte) {
 	if r.expired == nil {
 		r.expired = map[string]bool{}
 	}
@@ -42,7 +42,7 @@ func (r *expiryReporter) note(key []byte) {
 func (r *expiryReporter) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	s, h, found = r.data.Find(key, e)
 	if !found && e.ExpireAt != 0 {
-		r.note(key)
+		r.add(key)
 	}
 	return s, h, found
 }

@@ -109,7 +109,7 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 		g.Adds = g.Adds || o.grows()
 		g.Overdraft = max(g.Overdraft, e.overdraft(h.timestamp))
 		if e.Compresses {
-			e.sizes.noteOp(o)
+			e.sizes.recordOp(o)
 		}
 		switch {
 		case o.code == opTime:
@@ -196,17 +196,17 @@ type Sizes struct {
 
 // recordOp accounts for the compressed strings that an op without Spec.Growth may cause to be
 // decompressed.
-func (s *Sizes) noteOp(o *op) {
+func (s *Sizes) recordOp(o *op) {
 	switch {
 	case o.code == opAppend:
-		s.noteEdit(o.key)
+		s.recordEdit(o.key)
 	case o.code == opCall && o.spec.Kind == KindWrite && !o.spec.OneKey():
 		o.eachKey(s.mayExpand) // after RENAME, a later op may edit the string under its new name
 	}
 }
 
 // recordEdit accounts for an op that edits the string at key, which leaves the string uncompressed.
-func (s *Sizes) noteEdit(key []byte) {
+func (s *Sizes) recordEdit(key []byte) {
 	s.edits = true
 	s.mayExpand(key)
 }
@@ -259,7 +259,7 @@ func (s *Sizes) Extend(key []byte, length int64) (least, most int64) {
 		return 0, 0
 	}
 	if s.compresses {
-		s.noteEdit(key)
+		s.recordEdit(key)
 	}
 	grown := max(length-max(s.ValueBytes(key), s.ends[string(key)]), 0)
 	if grown > smallPut {

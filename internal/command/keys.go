@@ -11,7 +11,7 @@ import (
 type KeyList struct {
 	args              [][]byte
 	first, step, size int
-	places            []int // explicit argument indexes, if they come from Spec.FindKeys
+	positions         []int // explicit argument indexes, if they come from Spec.FindKeys
 }
 
 // KeysOf returns the keys of a request, which must have passed the arity check. For example, the
@@ -19,7 +19,7 @@ type KeyList struct {
 func (s *Spec) KeysOf(args [][]byte) KeyList {
 	if s.FindKeys != nil {
 		places := s.FindKeys(args)
-		return KeyList{args: args, size: len(places), places: places}
+		return KeyList{args: args, size: len(places), positions: places}
 	}
 	if s.FirstKey == 0 {
 		return KeyList{}
@@ -33,7 +33,7 @@ func (s *Spec) KeysOf(args [][]byte) KeyList {
 
 // KeyPositions returns n argument indexes that start at first and are step apart, for use as the
 // result of Spec.FindKeys. The caller must not modify the slice.
-func KeyPlaces(first, n, step int) []int {
+func KeyPositions(first, n, step int) []int {
 	if end := first + n; step == 1 && end <= len(ascending) {
 		return ascending[first:end:end]
 	}
@@ -73,15 +73,15 @@ func (s *Spec) ElementOf(args [][]byte) []byte {
 func (k *KeyList) Len() int { return k.size }
 
 // Position returns the index of the i-th key in the request's arguments.
-func (k *KeyList) Place(i int) int {
-	if k.places != nil {
-		return k.places[i]
+func (k *KeyList) Position(i int) int {
+	if k.positions != nil {
+		return k.positions[i]
 	}
 	return k.first + i*k.step
 }
 
 // At returns the i-th key.
-func (k *KeyList) At(i int) []byte { return k.args[k.Place(i)] }
+func (k *KeyList) At(i int) []byte { return k.args[k.Position(i)] }
 
 // All yields the keys in order.
 func (k KeyList) All(yield func(key []byte) bool) {
@@ -198,6 +198,6 @@ func findCountedKeys(before []KeySpec, counted KeySpec) func(args [][]byte) []in
 	return func(args [][]byte) []int {
 		n, _ := resp.ParseInt(args[counted.Index])
 		n = max(1, min(n, int64((len(args)-first)/counted.Step)))
-		return slices.Insert(KeyPlaces(first, int(n), counted.Step), 0, places...)
+		return slices.Insert(KeyPositions(first, int(n), counted.Step), 0, places...)
 	}
 }

@@ -112,7 +112,7 @@ func (c *Call) MayBorrow(bytes int) bool {
 		return true
 	}
 	if !c.Account.Take(int(c.scratch - c.borrowed)) {
-		c.refusal = ErrBufferLimit
+		c.rejection = ErrBufferLimit
 		return false
 	}
 	c.borrowed = c.scratch
@@ -169,19 +169,19 @@ func EachSize(e *store.Entry, f func(bytes int) bool) bool {
 
 // Rejected reports whether the command has exceeded a limit, in which case it must return without
 // changing anything.
-func (c *Call) Refused() bool { return c.refusal != nil }
+func (c *Call) Rejected() bool { return c.rejection != nil }
 
 // Rejection returns the error for the limit that the last command exceeded, or nil if it exceeded
 // none.
-func (c *Call) Refusal() *resp.Error { return c.refusal }
+func (c *Call) Rejection() *resp.Error { return c.rejection }
 
 // within rejects the command with the given error if used exceeds limit. It reports whether the
 // command may continue.
-func (c *Call) within(used, limit int64, refusal *resp.Error) bool {
-	if limit != 0 && used > limit && c.refusal == nil {
-		c.refusal = refusal
+func (c *Call) within(used, limit int64, err *resp.Error) bool {
+	if limit != 0 && used > limit && c.rejection == nil {
+		c.rejection = err
 	}
-	return c.refusal == nil
+	return c.rejection == nil
 }
 
 // run executes the command under c.Limits. If the command is rejected, run replaces any partial
@@ -202,7 +202,7 @@ func (c *Call) run(keepReply bool) {
 	if c.borrowed > 0 {
 		c.Account.Give(int(c.borrowed))
 	}
-	if c.refusal == nil {
+	if c.rejection == nil {
 		return
 	}
 	for _, k := range c.open[:c.opens] {
@@ -211,7 +211,7 @@ func (c *Call) run(keepReply bool) {
 	c.used.Reply = before.Reply
 	c.used.Growth = before.Growth
 	c.W.Buf = c.W.Buf[:start]
-	c.W.Error(c.refusal)
+	c.W.Error(c.rejection)
 }
 
 // beginReply starts enforcing the reply limit as the reply is written. This is sufficient for a
@@ -237,11 +237,11 @@ func (c *Call) endReply(keep bool) {
 	c.used.Reply += int64(size)
 	c.used.Work += int64(min(size, c.replyLimit.Bytes) / BytesPerStep)
 	switch {
-	case complete, c.refusal != nil:
+	case complete, c.rejection != nil:
 	case size > c.replyLimit.Bytes:
-		c.refusal = ErrReplyLimit
+		c.rejection = ErrReplyLimit
 	default:
-		c.refusal = ErrBufferLimit
+		c.rejection = ErrBufferLimit
 	}
 }
 
@@ -354,7 +354,7 @@ func MayTakeLong(entry []byte) bool {
 const (
 	// MaxExpiredPerWrite is the maximum number of expired fields that a write to a hash removes in
 	// addition to its own work. The limit keeps the write fast.
-	ExpiredAtOnce = 256
+	MaxExpiredPerWrite = 256
 	// MaxFieldExpiry is the exclusive upper bound on a field's expiry time in Unix milliseconds, as
 	// in Redis.
 	MaxFieldExpiry = 1 << 46

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestLookup_EveryCommandIsFoundInAnyCase(t *testing.T) {
+func TestLookup_IsCaseInsensitive(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		want := rapid.SampledFrom(theTable.All()).Draw(t, "command")
 		name := []byte(want.Name)

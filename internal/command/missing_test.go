@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMissing_UnknownCommandOfRedisIsExplained(t *testing.T) {
+func TestMissing_ErrorExplainsUnsupportedRedisCommands(t *testing.T) {
 	for request, want := range map[string]string{
 		"FAILOVER a b": "unknown command 'FAILOVER', with args beginning with: 'a' 'b' (VegaDB does not have this command)",
 		"psync":        "unknown command 'psync', with args beginning with: (VegaDB does not have this command)",
@@ -22,7 +22,7 @@ func TestMissing_UnknownCommandOfRedisIsExplained(t *testing.T) {
 	}
 }
 
-func TestMissing_NoCommandOfTheTableIsListedAsMissing(t *testing.T) {
+func TestMissing_ListsNoImplementedCommand(t *testing.T) {
 	for name := range strings.FieldsSeq(missing) {
 		if theTable.Find(name) != nil {
 			t.Errorf("%s is listed as missing, but the command table contains it", name)

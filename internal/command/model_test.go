@@ -26,7 +26,7 @@ type modelEntry struct {
 
 // opOutcome is a copy of an op's Result that is comparable and remains valid after the Sink
 // returns.
-type outcomeOf struct {
+type opOutcome struct {
 	status   wire.Status
 	kind     ResultKind
 	n        int64
@@ -37,7 +37,7 @@ type outcomeOf struct {
 
 // apply applies a single op to the model and returns the outcome that Apply should report. limit is
 // the maximum size of a value, in bytes.
-func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outcomeOf) {
+func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOutcome) {
 	key := string(o.key)
 	e, live := m[key]
 	if live && e.expireAt != 0 && e.expireAt <= timestamp {
@@ -113,13 +113,13 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 		}
 	case opExpire:
 		f := o.flags
-		endless := e.expireAt == 0
+		noExpiry := e.expireAt == 0
 		switch {
 		case !live:
 			out.status = wire.NotFound
-		case f&ExpireNX != 0 && !endless, f&ExpireXX != 0 && endless,
-			f&ExpireGT != 0 && (endless || o.expireAt <= e.expireAt),
-			f&ExpireLT != 0 && !endless && o.expireAt >= e.expireAt:
+		case f&ExpireNX != 0 && !noExpiry, f&ExpireXX != 0 && noExpiry,
+			f&ExpireGT != 0 && (noExpiry || o.expireAt <= e.expireAt),
+			f&ExpireLT != 0 && !noExpiry && o.expireAt >= e.expireAt:
 			out.status = wire.ConditionFailed
 		case o.expireAt <= timestamp:
 			delete(m, key)
@@ -149,7 +149,7 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 			db, _ := database.Split([]byte(key))
 			return o.flags == 0 || db == int(o.flags-flushOne)
 		})
-		return outcomeOf{version: index}
+		return opOutcome{version: index}
 	case opSwap:
 		a, b := o.swapped()
 		was := maps.Clone(m)
@@ -161,15 +161,15 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 			}
 			m[key] = e
 		}
-		return outcomeOf{version: index}
+		return opOutcome{version: index}
 	case opClock:
-		return outcomeOf{}
+		return opOutcome{}
 	}
 	return out
 }
 
 // checksPass reports whether every check op in ops matches the current version of its key.
-func (m model) holds(now int64, count uint32, ops []byte) bool {
+func (m model) checksPass(now int64, count uint32, ops []byte) bool {
 	for range count {
 		var o op
 		ops, _ = o.decode(ops)
@@ -188,7 +188,7 @@ func (m model) holds(now int64, count uint32, ops []byte) bool {
 	return true
 }
 
-func (m model) incr(out *outcomeOf, o op, e modelEntry, live bool, set func(string, int64)) {
+func (m model) incr(out *opOutcome, o op, e modelEntry, live bool, set func(string, int64)) {
 	expireAt := o.expireAt
 	old := int64(0)
 	if live {
@@ -281,12 +281,12 @@ func drawEntry(t *rapid.T, now int64, index uint64) []byte {
 	return entry
 }
 
-func keepOutcomes(into *[]outcomeOf) Sink {
+func collectOutcomes(into *[]opOutcome) Sink {
 	return SinkFunc(func(i int, r *Result) {
 		if i != len(*into) {
 			panic(fmt.Sprintf("got result %d, want result %d next", i, len(*into)))
 		}
-		*into = append(*into, outcomeOf{r.Status, r.Kind, r.Int, string(r.Bytes), r.Version, r.ExpireAt})
+		*into = append(*into, opOutcome{r.Status, r.Kind, r.Int, string(r.Bytes), r.Version, r.ExpireAt})
 	})
 }
 
@@ -307,21 +307,21 @@ func TestApply_MatchesTheModel(t *testing.T) {
 			now += rapid.Int64Range(0, 5).Draw(t, "elapsed")
 			entry := drawEntry(t, now, index)
 			log = append(log, entry)
-			var got, want []outcomeOf
-			if err := applier.Apply(table, index, entry, keepOutcomes(&got)); err != nil {
+			var got, want []opOutcome
+			if err := applier.Apply(table, index, entry, collectOutcomes(&got)); err != nil {
 				t.Fatal(err)
 			}
 			h, ops, _ := decodeHeader(entry)
-			refused := !m.holds(now, h.count, ops)
+			rejected := !m.checksPass(now, h.count, ops)
 			for range h.count {
 				var o op
 				ops, _ = o.decode(ops)
-				if refused && h.count > 1 {
-					want = append(want, outcomeOf{status: wire.VersionMismatch})
+				if rejected && h.count > 1 {
+					want = append(want, opOutcome{status: wire.VersionMismatch})
 					continue
 				}
 				if o.code == opCheck && h.count > 1 {
-					want = append(want, outcomeOf{})
+					want = append(want, opOutcome{})
 					continue
 				}
 				want = append(want, m.apply(index, now, h.valueLimit, o))
@@ -376,7 +376,7 @@ func compareWithModel(t *rapid.T, table *store.Table, m model, now int64) {
 	}
 }
 
-func TestFingerprint_SeesEveryDifference(t *testing.T) {
+func TestFingerprint_DetectsEveryDifference(t *testing.T) {
 	base := []byte(nil)
 	base = AppendPut(base, []byte("a"), []byte("1"), PutOp{})
 	base = AppendPut(base, []byte("b"), []byte("2"), PutOp{ExpireAt: 100})

@@ -37,12 +37,12 @@ func packName(name []byte) packedName {
 // decided by the first bucket. A perfect hash would eliminate probing, but finding one for several
 // hundred names takes seconds.
 type nameIndex struct {
-	shift  uint
-	places []namePlace
-	long   []*Spec // the few commands whose names are longer than maxName
+	shift   uint
+	buckets []nameBucket
+	long    []*Spec // the few commands whose names are longer than maxName
 }
 
-type namePlace struct {
+type nameBucket struct {
 	name  packedName
 	n     int
 	value *Spec
@@ -51,7 +51,7 @@ type namePlace struct {
 // newNameIndex returns an empty nameIndex with capacity for the given number of names.
 func newNameIndex(names int) *nameIndex {
 	sizeBits := bits.Len(uint(max(8*names, 1) - 1))
-	return &nameIndex{shift: uint(64 - sizeBits), places: make([]namePlace, 1<<sizeBits)}
+	return &nameIndex{shift: uint(64 - sizeBits), buckets: make([]nameBucket, 1<<sizeBits)}
 }
 
 // add inserts a name, which must be lowercase and not yet present.
@@ -61,19 +61,19 @@ func (x *nameIndex) add(name string, value *Spec) {
 		return
 	}
 	packed := packName([]byte(name))
-	*x.place(packed, len(name)) = namePlace{packed, len(name), value}
+	*x.bucket(packed, len(name)) = nameBucket{packed, len(name), value}
 }
 
 // bucket returns the bucket that holds a name of n bytes, or the empty bucket in which the name
 // would be inserted.
-func (x *nameIndex) place(name packedName, n int) *namePlace {
+func (x *nameIndex) bucket(name packedName, n int) *nameBucket {
 	h := ((name.head ^ bits.RotateLeft64(name.tail, 23)) + uint64(n)) * 0x9e3779b97f4a7c15 >> x.shift
 	for {
-		p := &x.places[h]
+		p := &x.buckets[h]
 		if (p.name == name && p.n == n) || p.value == nil {
 			return p
 		}
-		h = (h + 1) % uint64(len(x.places))
+		h = (h + 1) % uint64(len(x.buckets))
 	}
 }
 
@@ -83,5 +83,5 @@ func (x *nameIndex) find(name []byte) *Spec {
 	if uint(n-1) >= maxName {
 		return findSpec(x.long, name)
 	}
-	return x.place(packName(name), n).value
+	return x.bucket(packName(name), n).value
 }

@@ -57,7 +57,7 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 	}
 }
 
-func TestEntry_HeaderFieldsReadBack(t *testing.T) {
+func TestEntry_HeaderFieldsRoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		session := drawSession(t)
 		with := rapid.Bool().Draw(t, "with session")
@@ -91,7 +91,7 @@ func drawSession(t *rapid.T) (s Session) {
 	return s
 }
 
-func TestEntry_CanBeGivenASession(t *testing.T) {
+func TestEntry_SetSessionAddsOrReplacesTheSession(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		session := drawSession(t)
 		plain := Begin(nil)
@@ -127,7 +127,7 @@ func TestEntry_SessionContainsItsCreationTime(t *testing.T) {
 
 // The entry header stores the value limit with reduced precision. The stored limit must not exceed
 // the requested limit, and must be within 0.1% of it.
-func TestValueLimit_IsRoundedDownALittle(t *testing.T) {
+func TestValueLimit_IsRoundedDownSlightly(t *testing.T) {
 	entry := Begin(nil)
 	if got := valueLimit(entry); got != MaxValueBytes {
 		t.Fatalf("valueLimit of an entry without a limit = %d, want MaxValueBytes", got)
@@ -151,9 +151,9 @@ func TestValueLimit_IsRoundedDownALittle(t *testing.T) {
 // Apply must reject an entry that is malformed or uses an unknown feature, without modifying the
 // table. The error must identify both the problem and the log index.
 func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
-	sound := AppendPut(Begin(nil), []byte("key"), []byte("value"), PutOp{Flags: IfVersion, ExpireAt: 1})
+	valid := AppendPut(Begin(nil), []byte("key"), []byte("value"), PutOp{Flags: IfVersion, ExpireAt: 1})
 	changed := func(at int, b byte) []byte {
-		entry := append([]byte(nil), sound...)
+		entry := append([]byte(nil), valid...)
 		entry[at] = b
 		return entry
 	}
@@ -175,7 +175,7 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 		{"op flag", changed(17, 0x40), "operation 1 has flags 0x40"},
 		{"flag of another op", append(Begin(nil), opGet, 1, 0), "operation 7 has flags 0x1"},
 		{"second op", two(AppendClock(nil), []byte{77, 0}), "operation 2 of 2: operation 77 is unknown"},
-		{"trailing byte", append(append([]byte(nil), sound...), 0), "bytes follow"},
+		{"trailing byte", append(append([]byte(nil), valid...), 0), "bytes follow"},
 		{"flush with another op", two(AppendFlush(nil, database.All), AppendClock(nil)), "must be the only"},
 		{"split with another op",
 			two(AppendSplit(nil, Split{At: 7, Into: 12}), AppendClock(nil)), "must be the only"},
@@ -196,9 +196,9 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 			t.Errorf("%s: the rejected entry modified the table", c.name)
 		}
 	}
-	for n := range sound {
-		if theTable.Validate(sound[:n]) == nil {
-			t.Errorf("Validate accepted an entry truncated to %d of %d bytes", n, len(sound))
+	for n := range valid {
+		if theTable.Validate(valid[:n]) == nil {
+			t.Errorf("Validate accepted an entry truncated to %d of %d bytes", n, len(valid))
 		}
 	}
 }

@@ -47,7 +47,7 @@ func completeType(commandName string) *Type {
 	}
 }
 
-func TestNewTable_TakesNamesAndCategoriesFromATypeAlone(t *testing.T) {
+func TestNewTable_RegistersATypesCommandsAndCategories(t *testing.T) {
 	table, err := NewTable([]*Type{completeType("t.size")})
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func TestNewTable_TakesNamesAndCategoriesFromATypeAlone(t *testing.T) {
 	}
 }
 
-func TestNewTable_CommandTakesMissingFieldsFromItsModel(t *testing.T) {
+func TestNewTable_LikeInheritsUnsetFields(t *testing.T) {
 	typ := completeType("t.size")
 	typ.Commands = append(typ.Commands, &Spec{Name: "t.sizes", Like: "t.size", Arity: -2})
 	if _, err := NewTable([]*Type{typ}); err != nil {
@@ -71,7 +71,7 @@ func TestNewTable_CommandTakesMissingFieldsFromItsModel(t *testing.T) {
 	}
 }
 
-func TestNewTable_RefusesAnIncompleteType(t *testing.T) {
+func TestNewTable_RejectsAnInvalidType(t *testing.T) {
 	for want, spoil := range map[string]func(*Type){
 		"lacks Dump":              func(typ *Type) { typ.Dump = nil },
 		"lacks Encoding":          func(typ *Type) { typ.Encoding = nil },
@@ -103,7 +103,7 @@ func TestNewTable_RefusesAnIncompleteType(t *testing.T) {
 // The slices of key positions are shared between requests. Finding the keys of a script wrapped in
 // VEGA AS must therefore not shift the positions in place, or the next plain EVAL would report the
 // wrong key.
-func TestKeysOf_ScriptInAnEnvelopeDoesNotChangeThoseOfLaterScripts(t *testing.T) {
+func TestKeysOf_WrappedScriptDoesNotAffectLaterScripts(t *testing.T) {
 	for _, line := range []string{"vega as rules 1 k eval source 1 key", "eval source 1 key other a b c d"} {
 		var args [][]byte
 		for _, arg := range strings.Fields(line) {

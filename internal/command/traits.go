@@ -14,7 +14,7 @@ type Role string
 const (
 	// RoleRejected commands, such as SAVE, are not allowed in a transaction. They are given
 	// FlagNoMulti.
-	RoleRefused Role = "refused"
+	RoleRejected Role = "refused"
 	// RoleControl commands, such as DISCARD, are executed immediately instead of being queued.
 	RoleControl Role = "control"
 	// RoleOnData commands, such as GET, EVAL and KEYS, are executed by the engine in transaction
@@ -97,7 +97,7 @@ func (s *Spec) deriveTraits() {
 	}
 	s.Access = cmp.Or(s.Access, s.defaultAccess())
 
-	if s.Role == RoleRefused && len(s.Subs) == 0 {
+	if s.Role == RoleRejected && len(s.Subs) == 0 {
 		s.Flags |= FlagNoMulti
 	}
 	if s.Access == AccessAdmin || s.Access == AccessInspect {
@@ -113,7 +113,7 @@ func (s *Spec) checkTraits() error {
 		return errors.New("a command without a Do or Encode function needs a Role")
 	case s.Scope == "" && !s.Keyed():
 		return errors.New("a command without keys needs a Scope")
-	case s.Flags&FlagNoMulti != 0 && s.Role != RoleRefused:
+	case s.Flags&FlagNoMulti != 0 && s.Role != RoleRejected:
 		return errors.New("declare RoleRejected instead of FlagNoMulti")
 	}
 	return nil

@@ -4,7 +4,7 @@ import "testing"
 
 // An entry is unconditional if its result is known before it is applied. This is true only for a
 // single put that has no conditions, no session and no ReturnOld flag.
-func TestUnconditional_OnlyAPlainPutHasAnOutcomeThatIsKnownBeforehand(t *testing.T) {
+func TestUnconditional_IsTrueOnlyForAPlainPut(t *testing.T) {
 	key := []byte("k")
 	value := []byte("v")
 	two := AppendPut(AppendPut(Begin(nil), key, value, PutOp{}), key, value, PutOp{})

@@ -56,7 +56,7 @@ func (s *Spec) checkLong(args [][]byte, i int, maxValue int64) error {
 	}
 	keys := s.KeysOf(args)
 	for k := range keys.Len() {
-		if keys.Place(k) == i {
+		if keys.Position(k) == i {
 			return CheckKey(args[i])
 		}
 	}

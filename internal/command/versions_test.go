@@ -13,7 +13,7 @@ import (
 // Every op and op flag added after release 0.1.0 must be listed in newerOps with the cluster
 // version that introduced it. Otherwise, it could be written to the log while older nodes are
 // unable to apply it.
-func TestOps_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
+func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
 	// first maps each op code to the flags that it supported in release 0.1.0. Never change this
 	// table.
 	first := map[int]OpFlags{
@@ -87,7 +87,7 @@ func callAt(v clusterversion.Version, line string) []byte {
 	return entry
 }
 
-func TestCheckEntry_RefusesWhatAnOlderMemberCouldNotApply(t *testing.T) {
+func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
 	table := laterTable(t)
 	gate := &clusterversion.Gate{Behind: func(clusterversion.Version) []string { return []string{"a", "b"} }}
 	const advice = " needs cluster version 4: upgrade nodes a, b"

@@ -38,7 +38,7 @@ func (c *conn) resetPlan() {
 
 // mayUseFastPath reports whether r is a single-key RESP command that has no pending requests ahead
 // of it and is not required to run on the leader.
-func (c *conn) mayUseShortcut(r *request.Request) bool {
+func (c *conn) mayUseFastPath(r *request.Request) bool {
 	return !r.Native && !r.AtLeader && c.pending == 0 && r.Commands[0].Spec.OneKey()
 }
 
@@ -76,7 +76,7 @@ func (c *conn) memoryError(r *request.Request) error {
 func (c *conn) checkSession(r *request.Request) error {
 	key := &r.Session
 	switch {
-	case !r.Repeatable:
+	case !r.Retryable:
 	case key.Seq == 0 || key.Acked >= key.Seq:
 		return errSequence
 	case key.CreatedAt() > r.Now+command.SessionLifetime.Milliseconds():
@@ -87,7 +87,7 @@ func (c *conn) checkSession(r *request.Request) error {
 		return nil
 	}
 	switch own, _ := r.Locate(c.plan.Slots); {
-	case !r.Repeatable, own < 0 && !r.AsksForJob, len(r.Ops) > 0, !r.DeclaresWrite:
+	case !r.Retryable, own < 0 && !r.AsksForJob, len(r.Ops) > 0, !r.DeclaresWrite:
 		return errPredecessor
 	case key.After >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor

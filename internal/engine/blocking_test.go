@@ -62,7 +62,7 @@ func TestBlockingCommands_WaitForAnElement(t *testing.T) {
 
 // A client that is waiting for exactly two elements must not prevent a later client from taking a
 // single element.
-func TestBLMoveM_WaitingForMoreElementsDelaysNoOtherClient(t *testing.T) {
+func TestBLMoveM_WaitingForMoreElementsDoesNotDelayOtherClients(t *testing.T) {
 	onPolicies(t, func(t *testing.T, h *harness.Harness) {
 		batch := h.Dial()
 		single := h.Dial()
@@ -108,7 +108,7 @@ func TestXReadGroup_WaitsUntilAnEntryCanBeClaimed(t *testing.T) {
 	})
 }
 
-func TestBlockingCommands_AnswerImmediatelyIfTheyCan(t *testing.T) {
+func TestBlockingCommands_ReplyImmediatelyIfPossible(t *testing.T) {
 	onPolicies(t, func(t *testing.T, h *harness.Harness) {
 		c := h.Dial()
 		c.Pipelined(func(p *resptest.Pipeline) {
@@ -266,11 +266,11 @@ func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
 
 	watcher.Want("+OK", "WATCH {t}to")
 	busy.After.Store(1)
-	busy.Refusals.Store(math.MaxInt32) // keep the move from committing
+	busy.Rejections.Store(math.MaxInt32) // keep the move from committing
 	h.Dial().Want(1, "LPUSH {t}from a")
 	wantExec(resptest.NilArray)
 
-	busy.Refusals.Store(0)
+	busy.Rejections.Store(0)
 	mover.WantNext("a")
 	watcher.Want("+OK", "WATCH {t}to")
 	wantExec([]any{nil})
@@ -278,7 +278,7 @@ func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
 
 // An element is reserved for an earlier client, but that client's pop is then lost. Since the list
 // was never actually empty, the second client must receive the element instead of timing out.
-func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
+func TestBLPop_TimeoutIgnoresAnotherClientsUncommittedPop(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	first := h.Connect()
 	second := h.Connect()
@@ -328,7 +328,7 @@ func TestBLPop_OnAnEmptyListIsALinearizableRead(t *testing.T) {
 	resptest.Check(t, got+c.Ready(), []any{"a", "1"})
 }
 
-func TestBLMove_TimesOutAlthoughTheMemoryHasRunOutMeanwhile(t *testing.T) {
+func TestBLMove_TimesOutNormallyAfterMemoryRunsOut(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
 	c := h.Connect()
 	other := h.Connect()
@@ -347,7 +347,7 @@ func TestBLMove_TimesOutAlthoughTheMemoryHasRunOutMeanwhile(t *testing.T) {
 	resptest.Check(t, got, resptest.NilArray)
 }
 
-func TestBLPop_TimesOutAlthoughTheUserHasLostTheKeyMeanwhile(t *testing.T) {
+func TestBLPop_TimesOutNormallyAfterKeyPermissionIsRevoked(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	root := h.Connect()
 	c := h.Connect()

@@ -40,7 +40,7 @@ func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 
 // Native reads that are waiting for a read barrier hold a copy of their request. The total size of
 // these copies must be bounded, and the copies must be released once the reads complete.
-func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
+func TestCluster_WaitingReadsUseBoundedMemory(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	const maxReadBytes = 1 << 20
 	key := strings.Repeat("k", 60<<10)
@@ -75,7 +75,7 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 
 // A node that has reached its memory limit must redirect a write for a partition that it does not
 // lead, rather than reject it, because the leader may have enough memory.
-func TestCluster_FullNodeSendsWritesToTheLeader(t *testing.T) {
+func TestCluster_FullNodeRedirectsWritesToTheLeader(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{Settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
 	h.Preload("much", 2<<20)
 	c := h.Connect()
@@ -102,7 +102,7 @@ func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) 
 	}
 }
 
-func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
+func TestCluster_FailedWritesReportTheirOutcome(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	elsewhere := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}
@@ -134,7 +134,7 @@ func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 
 // A replica may be replaced or removed after a read has passed its barrier, but before the read is
 // executed. The read must then fail or be redirected instead of returning the replica's data.
-func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.T) {
+func TestCluster_WaitingReadFailsIfTheReplicaIsReplaced(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	n := h.ConnectNative()
@@ -177,7 +177,7 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 
 // A lease read is validated again after the value has been read. If that validation fails, every
 // kind of read must return a redirect instead of the value.
-func TestLease_ValueOfAReplacedReplicaIsNotShown(t *testing.T) {
+func TestLease_DoesNotReturnValuesFromAReplacedReplica(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.Change(func() { p.HasLease = true })
 	c := h.Connect()
@@ -209,7 +209,7 @@ func TestLease_ValueOfAReplacedReplicaIsNotShown(t *testing.T) {
 // At the session consistency level, a connection must observe everything that it has previously
 // written or read, even on a lagging replica. Each read barrier must therefore request the highest
 // log index that the connection has seen in that partition.
-func TestSession_RemembersWhatItHasSeen(t *testing.T) {
+func TestSession_ReadsWaitForTheLastSeenIndex(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	key := h.KeyIn(3)
@@ -241,7 +241,7 @@ func TestSession_RemembersWhatItHasSeen(t *testing.T) {
 
 // DBSIZE, KEYS and SCAN cover the partitions that the node leads, or all of its replicas after
 // READONLY. If a partition has no known leader, they must fail rather than return a partial result.
-func TestCluster_ScansAndCountsExtendToWhatTheNodeLeads(t *testing.T) {
+func TestCluster_ScansAndCountsCoverLedPartitions(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	for i := range 8 {
 		for j := range 10 {

@@ -244,7 +244,7 @@ func checkSwapDB(h *harness.Harness) {
 
 // The table stores the keys of databases other than 0 under a prefix. A client key that happens to
 // start with such a prefix must not collide with a key in that database.
-func TestDatabases_KeepKeysThatBeginLikeStoredKeys(t *testing.T) {
+func TestDatabases_KeysResemblingTheInternalPrefixDoNotCollide(t *testing.T) {
 	const lookalike = "\x00db1k" // the stored name of key k in database 1
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("+OK", "SELECT 1")
@@ -262,7 +262,7 @@ func TestDatabases_KeepKeysThatBeginLikeStoredKeys(t *testing.T) {
 }
 
 func TestDatabases_UsersHaveTheSamePrefixesInEveryDatabase(t *testing.T) {
-	c := connectWithRights(harness.New(t, harness.Options{}), authtest.Writer("shop:"))
+	c := connectWithRules(harness.New(t, harness.Options{}), authtest.Writer("shop:"))
 	c.Want("+OK", "SELECT 1")
 	c.Want("+OK", "SET shop:1 x")
 	c.Want("-NOPERM...", "SET other x")
@@ -272,7 +272,7 @@ func TestDatabases_UsersHaveTheSamePrefixesInEveryDatabase(t *testing.T) {
 
 // SWAPDB must be atomic across partitions. A concurrent read of keys in many partitions sees the
 // databases either entirely before or entirely after the swap.
-func TestSwapDB_DatabasesAreExchangedAtOneMoment(t *testing.T) {
+func TestSwapDB_IsAtomicAcrossPartitions(t *testing.T) {
 	const n, swaps = 64, 300
 	h := harness.New(t, harness.Options{})
 	reader := h.Connect()

@@ -14,7 +14,7 @@ import (
 
 // This test simulates a power failure immediately after the replies. Writes that requested
 // DurabilityAlways must survive it, regardless of the node's fsync policy.
-func TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas(t *testing.T) {
+func TestDurability_WriteCanRequestStrongerDurability(t *testing.T) {
 	batch := wire.BeginBatch(nil)
 	for _, key := range []string{"batched-1", "batched-2"} {
 		start := len(batch)
@@ -73,7 +73,7 @@ func parseReply(t *testing.T, out string) (reply wire.Response) {
 // This test stalls an fsync while keys are being overwritten, created, deleted and expired. Until
 // the fsync completes, no read on either protocol may reveal any of these writes. Reads of
 // unrelated keys must still be served in the meantime.
-func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
+func TestDurability_WritesAreInvisibleUntilDurable(t *testing.T) {
 	disk := harness.NewStallingDisk()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
 	h.Connect().Want("+OK", "MSET set old deleted old expired old other value")
@@ -176,7 +176,7 @@ func sibling(h *harness.Harness, key string) string {
 
 // A client loses its connection while the reply to its script is waiting for an fsync, and retries
 // on a new connection. The reply to the retry must wait for the same fsync.
-func TestDurability_RepeatedScriptIsNotAnsweredBeforeItsFirstAttemptIsDurable(t *testing.T) {
+func TestDurability_ScriptRetryWaitsUntilTheFirstAttemptIsDurable(t *testing.T) {
 	disk := harness.NewStallingDisk()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
 	first := h.ConnectNative()

@@ -97,7 +97,7 @@ func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 // While a request is pending, a later request on the same connection may start only if it cannot
 // overtake the pending one. Writes may follow writes, and scripts may follow scripts in the same
 // partition.
-func TestAdmit_LetsARequestFollowOnlyThoseThatItCannotOvertake(t *testing.T) {
+func TestAdmit_DelaysRequestsThatCouldOvertakePendingOnes(t *testing.T) {
 	for pending, followers := range map[string]map[string]string{
 		"SET {a} 1":         {"SET {b} 2": "direct", "GET {a}": "not yet", "EVAL return 1 {a}": "not yet"},
 		"EVAL return 1 {a}": {"EVAL return 1 {a}2": "script", "EVAL return 1 {b}": "not yet", "SET {a} 1": "not yet"},
@@ -128,7 +128,7 @@ func TestAdmit_LetsARequestFollowOnlyThoseThatItCannotOvertake(t *testing.T) {
 
 // Write 2 of a stream arrives before write 1 and must be rejected. When it is retried after write
 // 1, it succeeds.
-func TestStream_RefusesAWriteBeforeItsPredecessor(t *testing.T) {
+func TestStream_RejectsAWriteBeforeItsPredecessor(t *testing.T) {
 	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
 		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,
 	} {
@@ -140,7 +140,7 @@ func TestStream_RefusesAWriteBeforeItsPredecessor(t *testing.T) {
 			for _, seq := range []uint64{2, 1, 2} {
 				r := f.Request(fmt.Sprint("APPEND k ", seq))
 				r.Options = request.Options{
-					Native: true, DeclaresWrite: true, Repeatable: true, InStream: true, NamesPredecessor: true,
+					Native: true, DeclaresWrite: true, Retryable: true, InStream: true, NamesPredecessor: true,
 					Session:              command.Session{ID: id, Seq: seq, After: seq - 1},
 					PredecessorPartition: uint16(data.Partition([]byte("k")).Number),
 				}

@@ -67,7 +67,7 @@ func TestFunctionRestore_RestoresLibraries(t *testing.T) {
 	}
 }
 
-func TestFunctionKill_KilledFunctionHasWrittenNothing(t *testing.T) {
+func TestFunctionKill_DiscardsTheFunctionsWrites(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
 	runner := h.Connect()
@@ -83,7 +83,7 @@ func TestFunctionKill_KilledFunctionHasWrittenNothing(t *testing.T) {
 	c.Want(0, "EXISTS k")
 }
 
-func TestExec_ReadOnlyScriptDoesNotBindTheRestOfItsTransaction(t *testing.T) {
+func TestExec_AllowsWritesAfterAReadOnlyScript(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	resptest.Check(t, exec(c, `EVAL_RO "return 1" 0`, "SET k v"), []any{1, "+OK"})
 }

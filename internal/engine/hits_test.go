@@ -39,7 +39,7 @@ func TestInfo_EachKeyOfAReadIsOneHitOrMiss(t *testing.T) {
 
 // A command must count the same hits and misses whether it runs alone, in a transaction or in a
 // script. The expected counts were taken from Redis 8.8.
-func TestInfo_CountsTheHitsAndMissesOfRedis(t *testing.T) {
+func TestInfo_HitsAndMissesMatchRedisOnEveryPath(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Do("XADD x 1-1 f v")
 	for request, want := range map[string]string{

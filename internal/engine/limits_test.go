@@ -48,7 +48,7 @@ func TestExec_WritesNoEntryIfItOnlyReads(t *testing.T) {
 
 // A command that exceeds the output, memory or work limit must fail without modifying any data,
 // whether it runs alone, in a transaction or in a script.
-func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
+func TestLimits_ApplyToCommandsTransactionsAndScripts(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) {
 		c.OutputLimit = 64 << 10
 		c.WorkLimit = 100_000
@@ -147,7 +147,7 @@ func TestScript_IsAbortedIfItsResultExceedsTheOutputLimit(t *testing.T) {
 	c.Want(50_000, "STRLEN k")
 }
 
-func TestExec_SharesTheLimitOnRepliesAmongPartitions(t *testing.T) {
+func TestExec_OutputLimitIsSharedAcrossPartitions(t *testing.T) {
 	const limit = 64 << 10
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit = limit }})
 	c := h.Connect()
@@ -191,7 +191,7 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 
 // A proxy receives its replies in native frames, whose size is limited. A write must not take
 // effect if its reply would be too large to send.
-func TestBackpressure_RepliesOfWritesFitIntoAFrame(t *testing.T) {
+func TestBackpressure_RejectsWritesWhoseReplyExceedsAFrame(t *testing.T) {
 	const size = 400 << 10
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.Partitions = 1 }})
 	h.Server.Limits.MaxFrame = 1 << 20
@@ -218,7 +218,7 @@ func TestBackpressure_RepliesOfWritesFitIntoAFrame(t *testing.T) {
 	}
 }
 
-func TestBackpressure_ScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
+func TestBackpressure_ScanPagesFitInAFrame(t *testing.T) {
 	const keys, size = 60, 300 << 10
 	h := harness.New(t, harness.Options{})
 	h.Server.Limits.MaxFrame = 2 << 20
@@ -247,7 +247,7 @@ func TestBackpressure_ScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
 	}
 }
 
-func TestWatch_RefusesLongKeys(t *testing.T) {
+func TestWatch_RejectsLongKeys(t *testing.T) {
 	const maxWatchedKeyBytes = 2 << 10
 	c := harness.New(t, harness.Options{}).ConnectNative()
 	for size, want := range map[int]wire.Status{maxWatchedKeyBytes: wire.OK, maxWatchedKeyBytes + 1: wire.TooLarge} {

@@ -12,15 +12,15 @@ import (
 func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, error) {
 	switch r.Commands[0].Spec.Tag {
 	case command.TagDBSize, command.TagRandomKey:
-		return c.afterBatches(r, out, c.list)
+		return c.afterPrepared(r, out, c.list)
 	case command.TagScan, command.TagClusterScan:
 		if !request.IsLongScan(r.Commands[0].Args) {
-			return c.afterBatches(r, out, c.list)
+			return c.afterPrepared(r, out, c.list)
 		}
 	}
 	// The remaining commands, such as KEYS, scan whole partitions. They run as tasks so that they
 	// do not block other connections.
-	return c.engine.listLater(r, c.engine.batchesToList(r), c.list), nil
+	return c.engine.listLater(r, c.engine.preparedWrites(r), c.list), nil
 }
 
 // list writes the reply for executeListing, without waiting for prepared transactions. It may be
@@ -54,12 +54,12 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 
 // afterPrepared calls list once the cross-partition transactions that are currently prepared have
 // been resolved. If there are none, it calls list immediately and returns a nil task.
-func (c *conn) afterBatches(r *request.Request, out *request.Reply, list lister) (task, error) {
-	batches := c.engine.batchesToList(r)
-	if batches == nil {
+func (c *conn) afterPrepared(r *request.Request, out *request.Reply, list lister) (task, error) {
+	prepared := c.engine.preparedWrites(r)
+	if prepared == nil {
 		return nil, list(r, out)
 	}
-	return c.engine.listLater(r, batches, list), nil
+	return c.engine.listLater(r, prepared, list), nil
 }
 
 // A lister writes the reply to a request that lists or counts keys.
@@ -67,30 +67,30 @@ type lister func(*request.Request, *request.Reply) error
 
 // listLater returns a task that waits for the given prepared transactions and then calls list. It
 // copies r, because the task runs after Execute has returned.
-func (e *Engine) listLater(r *request.Request, batches []partition.PendingBatch, list lister) task {
-	kept := new(request.Copy)
-	kept.Set(r)
+func (e *Engine) listLater(r *request.Request, prepared []partition.PreparedTransaction, list lister) task {
+	saved := new(request.Copy)
+	saved.Set(r)
 	return func(later *request.Reply) error {
-		if batches != nil {
-			if err := e.AwaitBatches(batches...); err != nil {
+		if prepared != nil {
+			if err := e.AwaitBatches(prepared...); err != nil {
 				return err
 			}
-			kept.Now = e.Node.Now()
+			saved.Now = e.Node.Now()
 		}
-		return list(&kept.Request, later)
+		return list(&saved.Request, later)
 	}
 }
 
 // preparedWrites returns the prepared cross-partition transactions whose writes could affect the
 // result of a listing.
-func (e *Engine) batchesToList(r *request.Request) (batches []partition.PendingBatch) {
+func (e *Engine) preparedWrites(r *request.Request) (prepared []partition.PreparedTransaction) {
 	if r.FromReplicas {
 		return nil
 	}
 	for _, p := range e.Present() {
 		if l := p.Locks(); l != nil && l.WritesAny() && e.Leadership.Leads(p) {
-			batches = append(batches, p.Pending())
+			prepared = append(prepared, p.Prepared())
 		}
 	}
-	return batches
+	return prepared
 }

@@ -50,7 +50,7 @@ func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 
 // After a split, the old partition's table temporarily retains copies of the keys that have moved.
 // Listings must not include them.
-func TestScan_ListingsLeaveOutEntriesThatHaveMoved(t *testing.T) {
+func TestScan_ListingsOmitKeysMovedByASplit(t *testing.T) {
 	h, _ := harness.NewWithPeer(t, harness.Options{})
 	h.Preload("stays", 1)
 	h.Preload("moves", 1)
@@ -81,7 +81,7 @@ func TestScan_ListingsLeaveOutEntriesThatHaveMoved(t *testing.T) {
 
 // Some clients store cursors as floating-point numbers. Such a client must still see every key,
 // even with the maximum number of partitions and while the table is growing.
-func TestScan_WithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
+func TestScan_WorksWithFloatingPointCursors(t *testing.T) {
 	const keys = 3000
 	for _, partitions := range []int{1, 8, 4096} {
 		h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.Partitions = partitions }})
@@ -117,13 +117,13 @@ func TestScan_WithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
 	}
 }
 
-func TestScan_LargestCursorIsANumberThatJavaScriptHolds(t *testing.T) {
+func TestScan_RejectsCursorsBeyondJavaScriptIntegers(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
 	c.Want("-ERR invalid cursor", "SCAN 9007199254740992")
 }
 
-func TestKeys_DoesNotHoldUpOtherClients(t *testing.T) {
+func TestKeys_DoesNotBlockOtherClients(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	busy := h.Connect()
 	other := h.Connect()

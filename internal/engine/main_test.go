@@ -45,7 +45,7 @@ func exec(c *harness.Conn, commands ...string) string {
 
 // connectWithRules creates a user with the given ACL rules, and returns a connection that is
 // authenticated as that user.
-func connectWithRights(h *harness.Harness, rules string) *harness.Conn {
+func connectWithRules(h *harness.Harness, rules string) *harness.Conn {
 	c := h.Connect()
 	c.Want("+OK", "ACL SETUSER restricted on nopass "+rules)
 	c.Want("+OK", "AUTH restricted any")

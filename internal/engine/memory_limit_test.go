@@ -17,7 +17,7 @@ import (
 // Copies of a large collection can share memory while the node is running, but are loaded
 // separately after a restart. COPY must therefore be charged for the full size, so that the data
 // still fits within the memory limit after a restart.
-func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
+func TestCopy_IsChargedForTheMemoryNeededAfterARestart(t *testing.T) {
 	const limit = 4 << 20
 	var single, apart, chain string
 	for i := 1; i <= 20; i++ {
@@ -72,7 +72,7 @@ func compressedZeros(list bool, runs int) string {
 // No command may store a key or value that exceeds the size limits, because the data could then not
 // be restored. This includes values that are built by scripts or expanded from a compressed
 // payload.
-func TestWrites_StoreOnlyWhatARestoreAccepts(t *testing.T) {
+func TestWrites_RejectOversizedKeysAndValues(t *testing.T) {
 	const maxValue = 600_000
 	c := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.MaxValueBytes = maxValue }}).Connect()
 	longest := strings.Repeat("k", wire.MaxKeyBytes)
@@ -110,20 +110,20 @@ func TestWrites_StoreOnlyWhatARestoreAccepts(t *testing.T) {
 	c.Want(resptest.Contains("expands"), "RESTORE c 0", compressedZeros(true, 100_000))
 }
 
-func TestMemoryLimit_WritesPastItAreRefusedAndReadsGoOn(t *testing.T) {
+func TestMemoryLimit_RejectsWritesButAllowsReads(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
 	c := h.Connect()
 	value := strings.Repeat("x", 10_000)
-	refused := false
+	rejected := false
 	for i := range 1000 {
 		reply := c.Do("SET k" + strings.Repeat("k", i%50) + string(rune('a'+i%26)) + string(rune('a'+i/26%26)) +
 			" " + value)
 		if strings.HasPrefix(reply, "-OOM command not allowed when used memory > 'maxmemory'.") {
-			refused = true
+			rejected = true
 			break
 		}
 	}
-	if !refused {
+	if !rejected {
 		t.Fatal("wrote 10 MB with a 1 MiB memory limit, want an OOM error")
 	}
 	if got := c.DoAll("GET kaa", "DEL kaa"); !strings.HasPrefix(got, "$") || strings.HasPrefix(got, "$-1") {

@@ -29,7 +29,7 @@ const (
 	memoryPageTime = 100 * time.Millisecond
 	// memoryScanTimeout is the maximum time that a page waits for the pages of other scans to
 	// finish.
-	memoryTurnWait = time.Second
+	memoryScanTimeout = time.Second
 )
 
 var tallies = sync.Pool{New: func() any { return keystats.NewTally() }}
@@ -37,11 +37,11 @@ var tallies = sync.Pool{New: func() any { return keystats.NewTally() }}
 // scanMemory returns the task that computes one page for a native MEMORY request.
 func (e *Engine) scanMemory(r *request.Request) (task, error) {
 	body := r.Query.Memory
-	delegated, err := e.Users.Delegated(r.Rights().Name, body.Rules)
+	delegated, err := e.Users.Delegated(r.Permissions().Name, body.Rules)
 	if err != nil {
 		return nil, wire.Errorf(wire.InvalidArgument, "invalid rules: %v", err)
 	}
-	user := r.Rights().Narrow(delegated)
+	user := r.Permissions().Narrow(delegated)
 	return func(later *request.Reply) error {
 		later.Waited = true // the scan is throttled deliberately
 		p := e.Partitions[e.Slots.Load().OfSlot(body.Slot)]
@@ -49,10 +49,10 @@ func (e *Engine) scanMemory(r *request.Request) (task, error) {
 			return err
 		}
 		select {
-		case e.memoryTurn <- struct{}{}:
-			defer func() { <-e.memoryTurn }()
+		case e.memoryScanSem <- struct{}{}:
+			defer func() { <-e.memoryScanSem }()
 			return e.memoryPage(p, body, user, later)
-		case <-time.After(memoryTurnWait):
+		case <-time.After(memoryScanTimeout):
 			return wire.NewError(wire.Busy, "too many memory scans are running on this node; try again later")
 		}
 	}, nil
@@ -95,7 +95,7 @@ func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user
 	began := time.Now()
 	duty := snapshot.NewDutyCycle(time.Now)
 	for left := int(min(cmp.Or(body.Limit, memoryPageKeys), memoryPageKeys)); left > 0; left -= memoryStepKeys {
-		if cmp.Or(e.Ctx.Err(), duty.Rest(e.Ctx)) != nil {
+		if cmp.Or(e.Ctx.Err(), duty.Throttle(e.Ctx)) != nil {
 			return dataset.ErrShuttingDown
 		}
 		page.Cursor = p.Table.Scan(page.Cursor, memoryStepKeys, count)

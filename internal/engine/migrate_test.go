@@ -11,7 +11,7 @@ import (
 
 // The target server acknowledges the first of two keys and then stops responding. MIGRATE must
 // delete only the key that was acknowledged.
-func TestMigrate_KeepsKeysWithoutConfirmation(t *testing.T) {
+func TestMigrate_KeepsUnacknowledgedKeys(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

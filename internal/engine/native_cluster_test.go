@@ -63,7 +63,7 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 
 // A GETBATCH requests one read barrier for each partition that it uses. Keys in partitions that
 // cannot be read get their own error status, without failing the other keys.
-func TestNative_BatchOfReadsAsksOncePerPartition(t *testing.T) {
+func TestNative_GetBatchUsesOneBarrierPerPartition(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
 	var keys []string
@@ -104,7 +104,7 @@ func TestNative_BatchOfReadsAsksOncePerPartition(t *testing.T) {
 	}
 }
 
-func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
+func TestNative_FailedWritesReportTheirOutcome(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
 	key := h.KeyIn(0)
@@ -154,7 +154,7 @@ func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 
 // In a cluster, each page of a native scan contains keys from only the partition named by the
 // cursor, because the next partition may have a different leader.
-func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
+func TestNative_ScanPagesStayWithinOnePartition(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.AutoComplete(t, rand.New(rand.NewPCG(3, 4)))
 	c := h.ConnectNative()
@@ -214,7 +214,7 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 
 // A receipt reports the guarantees that a request actually received: the consistency level or
 // acknowledgments, the Raft term, and the log index that the reply reflects.
-func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
+func TestNative_ReceiptsReportTheGuaranteesProvided(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.Change(func() { p.HasLease = true })
 	c := h.ConnectNative()
@@ -278,7 +278,7 @@ func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 
 // Every kind of native write must store its idempotency key in each of its log entries. Invalid
 // idempotency keys are rejected.
-func TestNative_SessionsGoIntoEntries(t *testing.T) {
+func TestNative_SessionsAreStoredInLogEntries(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
 	var id wire.SessionID
@@ -340,7 +340,7 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 
 // A read barrier is valid only for the partition for which it was requested. If that partition is
 // split while a read is waiting, the read must fail so that the client retries it.
-func TestNative_ReadWhosePartitionIsSplitWhileItWaitsIsRefused(t *testing.T) {
+func TestNative_WaitingReadFailsAfterASplit(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
 	const key = "moves"

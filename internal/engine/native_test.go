@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-func TestNative_PutsHonourTheirConditions(t *testing.T) {
+func TestNative_PutsHonorTheirConditions(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		put := func(flags uint8, value string, expiry, version uint64) wire.Response {
 			return c.Call(wire.OpPut, flags, wire.AppendPut(nil, flags, "k", value, expiry, version))
@@ -49,7 +49,7 @@ func TestNative_PutsHonourTheirConditions(t *testing.T) {
 	})
 }
 
-func TestNative_GetTellsMeta(t *testing.T) {
+func TestNative_GetReturnsMetadata(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		c.Call(wire.OpPut, wire.WriteTTL, wire.AppendPut(nil, wire.WriteTTL, "k", "value", 5000, 0))
 		c.Put("for-ever", "")
@@ -199,7 +199,7 @@ func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
 // GETBATCH processes its keys in a three-stage pipeline, which prefetches only if the node holds
 // enough data. This test enables prefetching and tries every batch size below 30, to cover filling
 // and draining the pipeline.
-func TestNative_ReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
+func TestNative_GetBatchReturnsKeysInOrderAtEverySize(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Preload("ballast", 2*harness.PrefetchBytes)
 	c := h.ConnectNative()

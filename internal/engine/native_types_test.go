@@ -20,7 +20,7 @@ func putOther(h *harness.Harness, key string) {
 	stripe.Put(hash, []byte(key), []byte("packed"), store.Meta{Version: 7, Kind: 1})
 }
 
-func TestNative_ReadsRefuseValuesOfOtherTypes(t *testing.T) {
+func TestNative_ReadsRejectNonStringValues(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.ConnectNative()
 	h.Preload("text", 3)
@@ -64,20 +64,20 @@ func TestNative_ReadsRefuseValuesOfOtherTypes(t *testing.T) {
 
 // A WRONG_TYPE error reveals something about a key, so a replica may return it only if the read
 // barrier succeeds.
-func TestNative_TypeErrorNeedsPermissionToRead(t *testing.T) {
+func TestNative_TypeErrorRequiresAReadBarrier(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
 	key := h.KeyIn(0)
 	putOther(h, key)
 	for name, req := range map[string]wire.Request{"GET": {Op: wire.OpGet, Body: []byte(key)},
 		"SCAN": {Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 100, "")}} {
-		for leave, want := range map[error]wire.Status{nil: wire.WrongType,
+		for barrierErr, want := range map[error]wire.Status{nil: wire.WrongType,
 			error(&partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}): wire.NotLeader} {
 			c.TryRequest(req)
-			p.Grant(0, leave)
+			p.Grant(0, barrierErr)
 			c.Poll()
 			if r := c.One(c.Frames()); r.Status != want {
-				t.Errorf("%s with barrier result %v returned %+v, want status %v", name, leave, r, want)
+				t.Errorf("%s with barrier result %v returned %+v, want status %v", name, barrierErr, r, want)
 			}
 		}
 	}

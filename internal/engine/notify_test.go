@@ -10,7 +10,7 @@ import (
 
 // Each line of testdata/events.txt contains a command and the keyspace events that Redis emits for
 // it. The same commands must emit the same events here.
-func TestKeyspaceEvents_CommandsCauseTheEventsOfRedis(t *testing.T) {
+func TestKeyspaceEvents_MatchRedis(t *testing.T) {
 	recorded, err := os.ReadFile("testdata/events.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -22,16 +22,16 @@ type task func(later *request.Reply) error
 // executeOther executes a request with strategyOther. If the request cannot be completed
 // immediately, executeOther starts a task in the background and returns true.
 func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending bool) {
-	var rest task // nil if the reply is already complete
+	var background task // nil if the reply is already complete
 	switch {
 	case r.Form == request.NativeQuery:
-		rest, out.Err = c.executeQuery(r, out)
+		background, out.Err = c.executeQuery(r, out)
 	case r.Awaits:
 		return c.awaits.Start(r, out)
 	default:
-		rest, out.Err = c.executeCommand(r, out)
+		background, out.Err = c.executeCommand(r, out)
 	}
-	if rest == nil {
+	if background == nil {
 		return false
 	}
 	later := c.client.Defer()
@@ -40,7 +40,7 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 	later.Step = taskStep{c}
 	c.engine.Background.Go(func() {
 		began := time.Now()
-		if err := rest(later); err != nil {
+		if err := background(later); err != nil {
 			later.W.Buf = nil
 			later.Err = dataset.ClientError(err, slot)
 		}
@@ -67,7 +67,7 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 		if e.Clustered && r.Level != wire.Local {
 			return e.listLater(r, nil, c.countBehindBarriers), nil
 		}
-		return c.afterBatches(r, out, c.count)
+		return c.afterPrepared(r, out, c.count)
 	case wire.OpMemory:
 		return e.scanMemory(r)
 	case wire.OpWatch:
@@ -138,7 +138,7 @@ func (e *Engine) swapDatabases(r *request.Request, out *request.Reply) (task, er
 
 // idempotencyKeyOf returns a copy of the request's idempotency key, or nil if it does not have one.
 func idempotencyKeyOf(r *request.Request) *command.Session {
-	if r.Repeatable {
+	if r.Retryable {
 		return new(r.Session)
 	}
 	return nil
@@ -150,7 +150,7 @@ func (e *Engine) manageFunctions(r *request.Request) task {
 		Name:       r.Commands[0].Spec.Name,
 		Args:       request.CloneArgs(r.Commands[0].Args),
 		Session:    idempotencyKeyOf(r),
-		User:       r.Rights(),
+		User:       r.Permissions(),
 		ToEachNode: e.Clustered && r.RedisCluster,
 	}
 	return e.inEpoch(func(ctx context.Context, later *request.Reply) error {

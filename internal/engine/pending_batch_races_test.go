@@ -31,7 +31,7 @@ import (
 //
 // The test uses the real clock, because a goroutine that is blocked on a stripe would stall a
 // simulated clock.
-func TestPendingBatch_ReadLooksAtTheLocksWhileItHoldsItsStripes(t *testing.T) {
+func TestPendingBatch_ReadChecksKeyLocksUnderItsStripes(t *testing.T) {
 	// This test is not parallel, because it searches the stacks of all goroutines for the reader.
 	l := newLockedPartition(t)
 	l.send("MSET #a old #b old").WantNext("+OK")
@@ -65,7 +65,7 @@ func (noCopies) Replace(string, int, func() error) error { return nil }
 
 // A two-step read first copies its keys and then confirms that they are unchanged. The confirmation
 // must detect every kind of intervening change, including a key that was created and deleted again.
-func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
+func TestSecondStep_DetectsEveryChangeSinceTheFirst(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		l := newLockedPartition(t)
@@ -111,7 +111,7 @@ func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 
 // The first attempt of this script changes its own input, so a second execution would write to a
 // different partition. A retry must return the stored reply instead of running the script again.
-func TestJobAcross_IsNotRepeatedInAnotherBranch(t *testing.T) {
+func TestJobAcross_RetryDoesNotExecuteAnotherBranch(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := leaderOf(newCluster(t), 0)
@@ -159,7 +159,7 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 
 // A listing needs to reserve partitions 0 and 1, but partition 1 is already reserved. While the
 // listing waits, it must not block writes to partition 0.
-func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
+func TestListing_DoesNotBlockWritesWhileWaitingForAPartition(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		// This test is not parallel, because it searches the stacks of all goroutines for the
 		// listing.

@@ -36,7 +36,7 @@ func newLockedPartition(t *testing.T) *lockedPartition {
 func (l *lockedPartition) participate(m txn.Message) {
 	l.T.Helper()
 	done := make(chan error, 1)
-	err := l.Node.PartitionSet().Writer.Participate(l.partition, m, nil, func(a txn.Answer, err error) {
+	err := l.Node.PartitionSet().Writer.Participate(l.partition, m, nil, func(a txn.Reply, err error) {
 		if err == nil && a.Verdict != txn.Yes {
 			err = fmt.Errorf("got verdict %v, want Yes", a.Verdict)
 		}
@@ -73,7 +73,7 @@ func (l *lockedPartition) send(commands string) *resptest.Client {
 // A cross-partition transaction is acknowledged to its client before FINISH is applied. Any request
 // that starts while the transaction is prepared must therefore wait for it and see its writes.
 // Requests on other keys must not be delayed.
-func TestPendingBatch_RequestsOnItsKeysWaitAndOthersGoOn(t *testing.T) {
+func TestPendingBatch_BlocksOnlyRequestsOnItsKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		l := newLockedPartition(t)

@@ -95,7 +95,7 @@ func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
 
 // A read cannot use a barrier that was requested before the read was completely received, because
 // it could miss a write that was acknowledged in between.
-func TestReadBarrier_CoversNoReadThatArrivesLater(t *testing.T) {
+func TestReadBarrier_DoesNotCoverLaterReads(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	get := resptest.Commands("GET " + h.KeyIn(0))
@@ -111,7 +111,7 @@ func TestReadBarrier_CoversNoReadThatArrivesLater(t *testing.T) {
 	}
 }
 
-func TestReadBarrier_CoversNoReadBehindAWrite(t *testing.T) {
+func TestReadBarrier_DoesNotCoverReadsAfterAWrite(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	a := h.KeyIn(0)
@@ -130,7 +130,7 @@ func TestReadBarrier_CoversNoReadBehindAWrite(t *testing.T) {
 
 // A read that follows SUBSCRIBE needs a new barrier. Otherwise, a write between the old barrier and
 // the subscription would be missed by both the read and the subscription.
-func TestReadBarrier_CoversNoReadBehindASubscription(t *testing.T) {
+func TestReadBarrier_DoesNotCoverReadsAfterASubscription(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	c.Try("HELLO 3")
@@ -154,7 +154,7 @@ func TestReadBarrier_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
 
 // A session read that another node has forwarded is upgraded to a lease read, because the client
 // may already have seen a write on a follower that the leader has not applied yet.
-func TestReadBarrier_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testing.T) {
+func TestReadBarrier_ForwardedSessionReadSeesAllCommittedWrites(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	h.Connect().Try("CONFIG SET read-consistency session")
 	c := h.ConnectNative()
@@ -188,7 +188,7 @@ func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
 
 // A barrier that was granted without waiting may depend on how fresh the data was at that moment.
 // If a slow client then pauses the pipeline, the remaining reads need a new barrier.
-func TestReadBarrier_OfALeaseIsRequestedAgainAfterAPause(t *testing.T) {
+func TestReadBarrier_LeaseIsCheckedAgainAfterAPause(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	key := h.KeyIn(0)

@@ -18,7 +18,7 @@ import (
 
 // This test checks that a retry with the same idempotency key returns the original reply and does
 // not execute the write again. The steps share one cluster, but each uses its own client sessions.
-func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
+func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := harness.Cluster(t, harness.Options{
@@ -179,7 +179,7 @@ func TestScript_RetryAfterARestartWithAPeerAddressIsNotExecutedAgain(t *testing.
 // After the leader is killed, a native client retries its BLPOP on the new leader. The list is
 // empty by then, because the first attempt removed the element, so the retry must return the stored
 // reply.
-func TestNative_RepeatedPopGetsTheSameElement(t *testing.T) {
+func TestNative_RetriedPopReturnsTheSameElement(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		harness.WantReply(t, "push", c.RoundTrip(harness.Command(0, 2, "RPUSH", "jobs", "a")), wire.OK, ":1\r\n")
 		for _, try := range []string{"first", "repeated"} {
@@ -193,7 +193,7 @@ func TestNative_RepeatedPopGetsTheSameElement(t *testing.T) {
 // A node that takes over from a killed leader does not have that leader's script cache. If a
 // retried EVALSHA has already been executed, it must return the stored reply rather than NOSCRIPT,
 // because the client would react to NOSCRIPT by running the script again with EVAL.
-func TestNative_RepeatedScriptThatTheNodeDoesNotKnowIsNotExecutedAgain(t *testing.T) {
+func TestNative_RetryOfAnUncachedScriptIsNotExecutedAgain(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		scripts := c.Harness.Connect()
 		sha := scripts.Words("SCRIPT LOAD", "return redis.call('INCR', KEYS[1])")
@@ -207,7 +207,7 @@ func TestNative_RepeatedScriptThatTheNodeDoesNotKnowIsNotExecutedAgain(t *testin
 	})
 }
 
-func TestJob_ThatAStoppingNodeRefusesCanBeRepeated(t *testing.T) {
+func TestJob_RejectedDuringShutdownIsRetryable(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.ConnectNative()
 	h.Engine.Cancel()

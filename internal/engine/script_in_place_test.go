@@ -44,7 +44,7 @@ func tablesOf(h *harness.Harness) map[string]string {
 // test runs each command of the conformance files in a transaction that needs a workspace. With
 // PING in the transaction, the in-place attempt commits. With ECHO, the attempt is rolled back and
 // the command runs again as a job.
-func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
+func TestInPlaceAttempt_MatchesJobAndLogReplay(t *testing.T) {
 	t.Parallel()
 	var commands, undone uint64
 	commandtest.WalkConformance(t, "../types", func(t *testing.T, path string) {
@@ -114,7 +114,7 @@ return redis.call('GET', 'n')`
 
 // A long script is rolled back and run again as a job. Its keyspace events, messages and command
 // statistics must appear only once.
-func TestInPlaceAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
+func TestInPlaceAttempt_RollbackIsInvisibleToObservers(t *testing.T) {
 	for name, test := range map[string]struct {
 		count int
 		// undone is a minimum, because a pause of the process can cause even a short script to be
@@ -147,7 +147,7 @@ func TestInPlaceAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
 	}
 }
 
-func TestInPlaceAttempt_IsUndoneIfTheLogRefusesIt(t *testing.T) {
+func TestInPlaceAttempt_IsRolledBackIfTheLogRejectsIt(t *testing.T) {
 	h := harness.New(t, harness.Options{Dir: "/data", FS: vfs.NewMem(), Policy: wal.Never})
 	c := h.Connect()
 	const script = "redis.call('SET', 'filler', string.rep('x', 50000)) return redis.call('INCR', 'n')"
@@ -167,7 +167,7 @@ func TestInPlaceAttempt_IsUndoneIfTheLogRefusesIt(t *testing.T) {
 
 // Concurrent scripts lock two undeclared keys in opposite orders, while the same connections read
 // both keys. The scripts must not deadlock, and no read may observe a partially executed script.
-func TestInPlaceAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
+func TestInPlaceAttempt_IsAtomicAndDoesNotDeadlock(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	const move = "redis.call('DECR', ARGV[1]) redis.call('INCR', ARGV[2]) return 1"
 	h.Connect().Exchange("MSET a 0 b 0\r\n" + resptest.Command("SCRIPT", "LOAD", move))
@@ -189,7 +189,7 @@ func TestInPlaceAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
 	h.Connect().Want([]any{"0", "0"}, "MGET a b")
 }
 
-func TestInPlaceAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
+func TestInPlaceAttempt_BacksOffAfterRollbacks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		h := harness.New(t, harness.Options{})
 		c := h.Connect()
@@ -218,7 +218,7 @@ func TestInPlaceAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
 // When the log is replayed after a restart, each entry's session is checked against the entry's
 // timestamp. An in-place attempt must use that same time, rather than the older clock of an idle
 // partition. Otherwise, it could acknowledge a write that is lost on restart.
-func TestInPlaceAttempt_OfAnExpiredSessionIsNotAcknowledgedAndThenLost(t *testing.T) {
+func TestInPlaceAttempt_RejectsAnExpiredSession(t *testing.T) {
 	options := harness.Options{Dir: "/data", FS: vfs.NewMem(), Policy: wal.Never}
 	var before map[string]string
 	t.Run("run", func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 // A script that calls KEYS blocks other writes while it runs. If it runs for too long, it is
 // aborted and its writes are discarded.
-func TestEval_ThatListsKeysCannotStopWritesForLong(t *testing.T) {
+func TestEval_ListingKeysCannotBlockWritesForLong(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Engine.SetTimeouts(0, 20*time.Millisecond)
 	c := h.Connect()
@@ -46,10 +46,10 @@ func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 	}
 }
 
-func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
+func TestKeys_InAReadOnlyUsersScriptBlocksWritesOnlyBriefly(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Engine.SetTimeouts(time.Hour, time.Hour)
-	reader := connectWithRights(h, authtest.Reader(""))
+	reader := connectWithRules(h, authtest.Reader(""))
 	writer := h.Connect()
 	reader.Send(`EVAL "while not redis.pcall('KEYS', '*').err do end" 0`)
 	suite.Eventually(t, "a running script", func() bool { return h.Engine.Running.Len() == 1 })
@@ -64,7 +64,7 @@ func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
 
 // An endless script is aborted once another request has to wait for it, either in its lane or for
 // one of the limited slots in which slow scripts run.
-func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
+func TestScript_IsAbortedWhenOthersWaitForIt(t *testing.T) {
 	const loop = "for i = 1, tonumber(ARGV[1]) do end return 1"
 	for name, test := range map[string]struct {
 		keys    []string
@@ -101,7 +101,7 @@ func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
 	}
 }
 
-func TestScript_EndedByItsDeadlineNamesTheSetting(t *testing.T) {
+func TestScript_DeadlineErrorNamesTheSetting(t *testing.T) {
 	c := harness.New(t, harness.Options{}).ConnectNative()
 	endless := harness.Command(0, 2, "EVAL", "redis.call('SET', 'k', 1) while true do end", "0")
 	endless.Flags = wire.FlagDeadline
@@ -116,7 +116,7 @@ func TestScript_EndedByItsDeadlineNamesTheSetting(t *testing.T) {
 
 // The memory that a script's commands retain, such as messages, key names and written values,
 // counts against buffer-limit. It must be released when the script is aborted.
-func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
+func TestScript_IsChargedForMemoryRetainedByItsCommands(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) {
 		c.MaxValueBytes = 1 << 20
 		c.OutputLimit = 4 << 20
@@ -151,7 +151,7 @@ func smallBuffers(c *config.Server) {
 	c.BufferLimit = 4 << 20
 }
 
-func TestScript_DeletesMoreDataThanItsBudgetHolds(t *testing.T) {
+func TestScript_CanDeleteMoreDataThanItsMemoryBudget(t *testing.T) {
 	const keys = 1000
 	h := harness.New(t, harness.Options{Settings: smallBuffers})
 	c := h.Connect()
@@ -169,11 +169,11 @@ func TestScript_DeletesMoreDataThanItsBudgetHolds(t *testing.T) {
 
 // A script may exceed its usual memory budget in order to hold stored values that it has read. This
 // allowance does not apply to read-only users, or to values that the script builds itself.
-func TestScript_BorrowsNothingForAReaderOrForMadeUpValues(t *testing.T) {
+func TestScript_ExtraMemoryIsOnlyForWritersReadingStoredValues(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Preload("k", 1<<20)
 	const hoard = "local t = {} for i = 1, 100 do t[i] = redis.call('GET', 'k') end return #t"
-	connectWithRights(h, authtest.Reader("")).Want("-ERR not enough memory...", "EVAL", hoard, 0)
+	connectWithRules(h, authtest.Reader("")).Want("-ERR not enough memory...", "EVAL", hoard, 0)
 	c := h.Connect()
 	c.Want(100, "EVAL", hoard, 0)
 	c.Want("-ERR not enough memory...", "EVAL", "return #('x'):rep(1e8)", 0)

@@ -25,7 +25,7 @@ func fillLarge(c *harness.Conn, command string, n int) {
 // Commands that move or copy large collections between partitions must not write whole collections
 // to the log. The test compares a node that has several partitions with a node that has only one,
 // both before and after a simulated power failure.
-func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *testing.T) {
+func TestEval_CrossPartitionCommandsDoNotLogLargeCollections(t *testing.T) {
 	// These are the sizes of the largest collections that are still written to the log.
 	const copyElements, resultElements = 2048, 32 << 10
 	disk := vfs.NewMem()
@@ -79,7 +79,7 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 
 // Each run of the script copies one path of the collection's tree. The old nodes must be freed
 // promptly, because the background sweeper alone frees only a few hundred of them per second.
-func TestEval_ScriptsOnALargeCollectionLeaveNoGarbageBehind(t *testing.T) {
+func TestEval_ScriptsOnALargeCollectionDoNotAccumulateGarbage(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()

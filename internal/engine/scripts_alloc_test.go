@@ -13,7 +13,7 @@ import (
 
 // Running a script in a lane must not allocate. The test is excluded from race builds, in which
 // sync.Pool randomly discards items.
-func TestLane_ScriptsOfABatchAllocateNothingOfTheirOwn(t *testing.T) {
+func TestLane_DoesNotAllocatePerScript(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))
 	c := h.Connect()

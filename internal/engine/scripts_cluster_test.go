@@ -24,7 +24,7 @@ func ledKey(t *testing.T, s *harness.Harness) (key string, partition int) {
 	return "", 0
 }
 
-func TestEval_ScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
+func TestEval_ReadOnlyScriptsAreNotLoggedInACluster(t *testing.T) {
 	t.Parallel()
 	const source = `
 		if redis.call('GET', KEYS[1]) == 'x' then redis.call('DEL', KEYS[1]) end
@@ -85,7 +85,7 @@ func (c *nativeClient) do(sequence uint64, args ...string) string {
 // An EVALSHA without declared keys is executed in a partition that only the script's code
 // determines. The retry must find the stored reply even though the script is no longer cached, as
 // would be the case on a new leader.
-func TestEval_RepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
+func TestEval_RetriedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		servers := newCluster(t)
@@ -103,7 +103,7 @@ func TestEval_RepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
 
 // This script branches on the data that it reads. On a retry, it sees the first attempt's write and
 // takes a read-only branch, but the client must still receive the first attempt's reply.
-func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
+func TestEval_RetryThatOnlyReadsReturnsTheFirstReply(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		servers := newCluster(t)
@@ -188,7 +188,7 @@ func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 
 // The reply to a FUNCTION LOAD or DELETE is lost, and the client retries the command, possibly on
 // another node. The change must take effect only once.
-func TestFunction_RepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
+func TestFunction_RetriedLibraryChangeTakesEffectOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := newCluster(t)

@@ -15,7 +15,7 @@ import (
 // In a cluster, a job copies only the pages of a long string that it actually uses. This test runs
 // random scripts on such a string, and checks that the replies are the same as on a single node,
 // which runs most of the scripts in place without copying.
-func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
+func TestEval_PartiallyCopiedStringsMatchASingleNode(t *testing.T) {
 	const length = 40_000
 	rng := rand.New(rand.NewPCG(1, 2))
 	h, p := harness.NewWithPeer(t, harness.Options{})

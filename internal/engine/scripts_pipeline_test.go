@@ -172,7 +172,7 @@ func TestLane_LimitsTheBytesInFlight(t *testing.T) {
 
 // A pipelined batch of jobs is based on the uncommitted writes of the previous batch. If the
 // previous batch fails its checks, the later one must fail and run again as well.
-func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
+func TestLane_BatchFailsIfThePreviousBatchFails(t *testing.T) {
 	// The second script finds the lock missing regardless of whether the first script or the other
 	// client deleted it, so its own version check cannot detect the first script's failure.
 	const claim = "return r('SETNX', '{a}lock', 2)"
@@ -200,7 +200,7 @@ func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
 	})
 }
 
-func TestLane_ChecksTheIndexThatRaftHasGiven(t *testing.T) {
+func TestLane_ChecksTheIndexAssignedByRaft(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
 		l.other(1, "SET", "{a}n", "100")
@@ -212,7 +212,7 @@ func TestLane_ChecksTheIndexThatRaftHasGiven(t *testing.T) {
 	})
 }
 
-func TestLane_ReadWaitsForTheWritesThatItHasSeenAndStaysOutOfTheLog(t *testing.T) {
+func TestLane_ReadWaitsForObservedWritesAndIsNotLogged(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
 		l.other(1, "SET", "{a}n", "100")
@@ -234,7 +234,7 @@ func TestLane_ReadWaitsForTheWritesThatItHasSeenAndStaysOutOfTheLog(t *testing.T
 
 // A batch of jobs whose entry only stores a reply for retries must neither stall the pipeline nor
 // break the dependency between the batches before and after it.
-func TestLane_BatchThatOnlyStoresRepliesHoldsNobodyUp(t *testing.T) {
+func TestLane_ReplyOnlyBatchDoesNotStallThePipeline(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
 		l.other(1, "SET", "{a}n", "100")

@@ -133,7 +133,7 @@ func TestEval_PublishesAfterItsWrites(t *testing.T) {
 	c.Want("-ERR...", `EVAL_RO "return redis.call('PUBLISH', 'news', 'x')" 0`)
 }
 
-func TestScriptKill_KilledScriptHasWrittenNothing(t *testing.T) {
+func TestScriptKill_DiscardsTheScriptsWrites(t *testing.T) {
 	const endless = `EVAL "redis.call('SET', KEYS[1], 1) while true do end" 1 k`
 	for name, commands := range map[string][]string{
 		"alone":            {endless},
@@ -200,7 +200,7 @@ func TestEval_PipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 	run("shared")
 }
 
-func TestEval_FewScriptsWithLargeRepliesRunConcurrently(t *testing.T) {
+func TestEval_LimitsPendingScriptsWithLargeReplies(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Preload("k", 1<<20)
 	c := h.Connect()

@@ -14,11 +14,11 @@ func (c *conn) executeSearch(r *request.Request) task {
 			return c.engine.search.Keys(r, c.client)
 		})
 	}
-	kept := new(request.Copy)
-	kept.Set(r)
+	saved := new(request.Copy)
+	saved.Set(r)
 	return func(later *request.Reply) error {
 		growStack()
-		return c.engine.search.Execute(&kept.Request, c.client, later)
+		return c.engine.search.Execute(&saved.Request, c.client, later)
 	}
 }
 

@@ -79,7 +79,7 @@ func TestSort_InAClusterStaysInItsPartition(t *testing.T) {
 
 // Keys that a command derives from patterns, or includes in its reply, belong to the connection's
 // selected database.
-func TestSort_KeysHaveTheirDatabase(t *testing.T) {
+func TestSort_UsesTheSelectedDatabase(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 3")

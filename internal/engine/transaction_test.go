@@ -58,7 +58,7 @@ func TestExec_RunsALongTransaction(t *testing.T) {
 
 // Clients transfer money between accounts in different partitions. Every transaction that reads all
 // of the accounts must see a total of zero.
-func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
+func TestExec_TransactionsAreIsolated(t *testing.T) {
 	const clients, accounts, moves = 3, 4, 200
 	var readAll []string
 	for i := range accounts {

@@ -26,7 +26,7 @@ const nextVersion = clusterversion.Newest + 1
 // The agreed version is the peer protocol version that the whole cluster uses. This test upgrades
 // three nodes one at a time. The cluster must keep serving at the old version until the last node
 // has been upgraded.
-func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
+func TestAgreedVersion_IsRaisedOnlyAfterAllNodesAreUpgraded(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, version: clusterversion.Oldest}
@@ -93,7 +93,7 @@ func TestAgreedVersion_BelowOldestIsRaisedWithoutWaitingForAllMembers(t *testing
 
 // A new cluster must use its first node's version from the beginning, even if a second node joins
 // before the first node's controller has run.
-func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
+func TestAgreedVersion_NewClusterStartsAtItsFirstNodesVersion(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, version: nextVersion}
 		c.add(wal.Always)
@@ -108,7 +108,7 @@ func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.
 // Three nodes with the same seed list form a cluster, which must start at the lowest of their
 // versions. The third node joins late, when the other two could already have agreed on a newer
 // version.
-func TestAgreedVersion_NodesOfTwoVersionsFoundOneClusterFromOneListOfSeeds(t *testing.T) {
+func TestAgreedVersion_MixedVersionsBootstrapOneCluster(t *testing.T) {
 	t.Parallel()
 	const older, newer = clusterversion.Oldest, clusterversion.Newest
 	for _, versions := range [][]uint8{{newer, newer, newer}, {newer, newer, older}, {older, newer, newer}} {
@@ -143,7 +143,7 @@ func TestAgreedVersion_NodesOfTwoVersionsFoundOneClusterFromOneListOfSeeds(t *te
 	}
 }
 
-func TestAgreedVersion_OnlyMemberRunsAtTheNewVersionAsSoonAsItIsReady(t *testing.T) {
+func TestAgreedVersion_SoleMemberIsUpgradedAtStartup(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, version: clusterversion.Oldest}

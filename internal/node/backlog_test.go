@@ -68,13 +68,13 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
 		n, p, _ := c.follower(0)
-		s := makeSending(t, n, p, 1000)
+		s := newTransfer(t, n, p, 1000)
 		i := 0
 		if c.nodes[1] == n {
 			i = 1
 		}
 		release := c.holdRecords(i)
-		if err := s.to(t.Context(), n); !errors.Is(err, wal.ErrNoSpace) {
+		if err := s.sendTo(t.Context(), n); !errors.Is(err, wal.ErrNoSpace) {
 			t.Errorf("receiving the snapshot returned %v, want ErrNoSpace", err)
 		}
 		for _, path := range files(t, n.opts.FS, "snapshots", "") {
@@ -84,7 +84,7 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 		}
 		release()
 		suite.Eventually(t, "the snapshot is accepted once there is space", func() bool {
-			return s.to(t.Context(), n) == nil
+			return s.sendTo(t.Context(), n) == nil
 		})
 	})
 }
@@ -129,7 +129,7 @@ func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 
 // A follower that is far behind can receive more records in a single append than fit in a log
 // segment.
-func TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended(t *testing.T) {
+func TestBacklog_AppendMayExceedALogSegment(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)

@@ -45,7 +45,7 @@ func (c *testCluster) backUp() map[string]string {
 	return all
 }
 
-func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWithAnyLeader(t *testing.T) {
+func TestBackup_ContainsEveryAcknowledgedWriteAfterALeaderChange(t *testing.T) {
 	t.Parallel()
 	for _, policy := range policies {
 		bubble.Run(t, policy.String(), func(t *testing.T) {

@@ -97,7 +97,7 @@ func backUp(t testing.TB, n *Node) map[string]string {
 	return all
 }
 
-func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
+func TestBackup_ContainsEveryAcknowledgedWrite(t *testing.T) {
 	for name, o := range map[string]Options{
 		"always": smallOptions(vfs.NewMem(), wal.Always), "never": smallOptions(vfs.NewMem(), wal.Never), "in memory": {Commands: types.Table(), Partitions: 4},
 	} {
@@ -123,7 +123,7 @@ func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 // A writer sets a = i and then b = i in one partition, for increasing i, while the test takes
 // backups. In every backup, b must not be ahead of a, and both must include the writes that were
 // acknowledged before the backup began.
-func TestBackup_OfABusyNodeIsConsistent(t *testing.T) {
+func TestBackup_IsConsistentUnderConcurrentWrites(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	defer n.Close()
 	p := n.set.Partition([]byte("{t}a"))
@@ -166,7 +166,7 @@ func TestBackup_OfABusyNodeIsConsistent(t *testing.T) {
 	wg.Wait()
 }
 
-func TestBackup_TakesTheNewestSnapshotIfNothingHasChanged(t *testing.T) {
+func TestBackup_ReusesTheNewestSnapshotIfNothingHasChanged(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	defer n.Close()
@@ -231,7 +231,7 @@ func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 // If a backup's file cannot be written, the first Read returns the disk error and the next returns
 // nodeapi.ErrBackupGone. A client that resumes the backup then starts over, whereas the same disk
 // error would block it forever.
-func TestBackup_WhoseFileCouldNotBeWrittenIsGoneAfterItsError(t *testing.T) {
+func TestBackup_IsDiscardedAfterAWriteError(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	defer n.Close()

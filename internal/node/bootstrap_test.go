@@ -40,7 +40,7 @@ func seeded(t *testing.T, addr string, seeds []string) Options {
 
 // Three nodes that start concurrently with the same seed list must form a single cluster. If the
 // partition count is not configured, the cluster starts with one partition.
-func TestBootstrap_NodesWithOneListOfSeedsCreateOneCluster(t *testing.T) {
+func TestBootstrap_NodesWithTheSameSeedsCreateOneCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		addrs := freeAddrs(t, 3)
@@ -81,7 +81,7 @@ func TestBootstrap_NodesWithOneListOfSeedsCreateOneCluster(t *testing.T) {
 // This is a regression test. A cluster's first node, which has no seeds, restarted with an empty
 // disk, created a second cluster and served it. Such a node must reject writes for as long as the
 // old cluster claims its address.
-func TestBootstrap_SingleNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *testing.T) {
+func TestBootstrap_NodeRejectsWritesWhileAnotherClusterClaimsItsAddress(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)

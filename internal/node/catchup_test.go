@@ -43,9 +43,9 @@ func missWrites(t *testing.T, save func(*snapshots.Scheduler, context.Context) e
 
 // onRead returns a file system hook that calls f before each read of a file whose name has the
 // given suffix.
-func onRead(ending string, f func()) func(vfs.Op) error {
+func onRead(suffix string, f func()) func(vfs.Op) error {
 	return func(op vfs.Op) error {
-		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ending) {
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, suffix) {
 			f()
 		}
 		return nil
@@ -102,7 +102,7 @@ func TestCatchUp_NodeIsNotReadyWhileItLoadsASnapshot(t *testing.T) {
 
 // A node whose startup takes longer than replace-after is still alive, so its replicas must not be
 // moved to other nodes.
-func TestReplaceAfter_SparesANodeThatIsLoadingAtStartup(t *testing.T) {
+func TestReplaceAfter_DoesNotReplaceANodeThatIsStillLoading(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 4, wal.Always)

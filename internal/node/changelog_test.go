@@ -16,7 +16,7 @@ import (
 
 // Freeing disk space deletes a recorded change, which leaves a gap in the change log. The node must
 // report undo as unusable, and then promptly make it usable again by writing a new base snapshot.
-func TestChangeLog_GetsANewBaseSnapshotAfterAGap(t *testing.T) {
+func TestChangeLog_WritesANewBaseSnapshotAfterAGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		began := time.Now()
 		o := smallOptions(vfs.NewMem(), wal.Never)
@@ -33,8 +33,8 @@ func TestChangeLog_GetsANewBaseSnapshotAfterAGap(t *testing.T) {
 		r.FreeSpace(1 << 30)
 		r.Inventory()
 		st := n.status.Stats()
-		_, lacking := changelog.Reach(1, r.Spans(), nil)
-		if st.Node.Unusable["undo"] != 1 || len(lacking) != 1 || changelog.NewestSpans(r.Spans())[0].Last == 0 {
+		_, missing := changelog.Reach(1, r.Spans(), nil)
+		if st.Node.Unusable["undo"] != 1 || len(missing) != 1 || changelog.NewestSpans(r.Spans())[0].Last == 0 {
 			t.Errorf("Unusable = %v and Spans() = %v, want both to show the gap", st.Node.Unusable, r.Spans())
 		}
 		suite.Eventually(t, "a new base snapshot makes undo usable again",

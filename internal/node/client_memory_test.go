@@ -49,7 +49,7 @@ func (c *testCluster) take(key string, id command.Session) (r command.Result) {
 // Replicas store replies until the client acknowledges them. Only one node has a small budget for
 // these replies, so the leaders on the other nodes must learn that it is full and reject writes
 // with large replies.
-func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
+func TestStoredReplies_StayWithinEveryReplicasBudget(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const limit, job = 50_000, 5000
@@ -78,10 +78,10 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 			return c.nodes[1].peers.AnyHasFlag(peers.RepliesFull) && c.nodes[2].peers.AnyHasFlag(peers.RepliesFull)
 		})
 		used := small.Used()
-		refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))
-		if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*job || refused.Status != wire.Busy) {
+		rejected := c.take(strconv.Itoa(clients), sessionAt(began, clients))
+		if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*job || rejected.Status != wire.Busy) {
 			t.Errorf("budget use = %d bytes and status = %v, want at least %d bytes and Busy",
-				used, refused.Status, clients*job)
+				used, rejected.Status, clients*job)
 		}
 		if r := c.take("small", sessionAt(began, 9)); len(r.Bytes) != 1000 {
 			t.Errorf("take(small) returned %d bytes and status %v, want 1000 bytes", len(r.Bytes), r.Status)
@@ -112,7 +112,7 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	}
 }
 
-func TestSwapDatabases_IsExecutedOnceForASession(t *testing.T) {
+func TestSwapDatabases_RetryInASessionIsNotExecutedAgain(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 4})
 	defer closeNode(t, n)
 	for i := range 20 {
@@ -128,7 +128,7 @@ func TestSwapDatabases_IsExecutedOnceForASession(t *testing.T) {
 		after[attempt] = contents(n)
 	}
 	err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, new(sessionAt(n.Now()-2*command.SessionLifetime.Milliseconds(), 2)))
-	if refusal, ok := errors.AsType[*wire.Error](err); !ok || refusal.Status != wire.SessionExpired {
+	if rejection, ok := errors.AsType[*wire.Error](err); !ok || rejection.Status != wire.SessionExpired {
 		t.Errorf("SwapDatabases with an expired session = %v, want SessionExpired", err)
 	}
 	if after[0] == before || after[1] != after[0] || contents(n) != after[0] {

@@ -41,7 +41,7 @@ func (c *fakeClock) elapsed() time.Duration {
 }
 
 // advance moves both clocks forward by d.
-func (c *fakeClock) pass(d time.Duration) {
+func (c *fakeClock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wall = c.wall.Add(d)
@@ -49,7 +49,7 @@ func (c *fakeClock) pass(d time.Duration) {
 }
 
 // step moves only the wall clock by d, which may be negative.
-func (c *fakeClock) set(d time.Duration) {
+func (c *fakeClock) step(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wall = c.wall.Add(d)
@@ -64,14 +64,14 @@ func clockedOptions(c *fakeClock, disk vfs.FS, policy wal.SyncPolicy) Options {
 
 // expiry returns the expiration time of key, or 0 if it has none, and reports whether the key is in
 // the table.
-func expiry(n *Node, key string) (at int64, there bool) {
+func expiry(n *Node, key string) (at int64, found bool) {
 	visit(n, func(e *store.Entry) {
 		if string(e.Key) == key {
 			at = e.ExpireAt
-			there = true
+			found = true
 		}
 	})
-	return at, there
+	return at, found
 }
 
 // sweepAll runs active expiry over all partitions of n.
@@ -89,7 +89,7 @@ func sweepAll(n *Node) {
 
 // When the wall clock is set back by five seconds, log timestamps must not decrease. A key written
 // afterward must live for its full time to live, also when the sweeper runs and the node restarts.
-func TestClock_SetBackALittleLosesNothing(t *testing.T) {
+func TestClock_SmallBackwardStepLosesNoKeys(t *testing.T) {
 	for _, policy := range policies {
 		clock := newFakeClock()
 		disk := vfs.NewMem()
@@ -103,7 +103,7 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 		}
 		expiring("before", time.Minute)
 		timestamp := n.set.Partition([]byte("before")).Group().State().Timestamp
-		clock.set(-5 * time.Second)
+		clock.step(-5 * time.Second)
 		expiring("after", time.Minute)
 		for _, p := range n.set.Present() {
 			if s := p.Group().State().Timestamp; s != 0 && s < timestamp {
@@ -116,14 +116,14 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 		if n.Now() < timestamp {
 			t.Errorf("%v: after a restart, Now() is %d ms behind the last log timestamp", policy, timestamp-n.Now())
 		}
-		clock.pass(59 * time.Second)
+		clock.advance(59 * time.Second)
 		sweepAll(n)
 		for _, key := range []string{"before", "after"} {
 			if at, there := expiry(n, key); !there || at <= n.Now() {
 				t.Errorf("%v: key %q expired before its one-minute TTL", policy, key)
 			}
 		}
-		clock.pass(2 * time.Minute)
+		clock.advance(2 * time.Minute)
 		sweepAll(n)
 		n.mustSync(t)
 		sweepAll(n)
@@ -138,7 +138,7 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 
 // Setting the clock forward by an hour expires the keys whose TTL is shorter than that, and no
 // others. They stay expired after the clock is corrected.
-func TestClock_SetForwardExpiresOnlyKeysWithATimeToLive(t *testing.T) {
+func TestClock_ForwardStepExpiresOnlyKeysThatAreDue(t *testing.T) {
 	clock := newFakeClock()
 	disk := vfs.NewMem()
 	n := open(t, clockedOptions(clock, disk, wal.Always))
@@ -149,11 +149,11 @@ func TestClock_SetForwardExpiresOnlyKeysWithATimeToLive(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustPut(t, n, "ever", "1")
-	clock.set(time.Hour)
+	clock.step(time.Hour)
 	sweepAll(n)
 	n.mustSync(t)
 	sweepAll(n)
-	clock.set(-time.Hour)
+	clock.step(-time.Hour)
 	closeNode(t, n)
 	n = open(t, clockedOptions(clock, disk, wal.Always))
 	// The sweeper uses log time, which has not moved backward.
@@ -190,10 +190,10 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			}
 			mustPut(t, n, "ever", "1")
 			expiring("before", time.Hour)
-			clock.set(year)
+			clock.step(year)
 			is("ahead", "before", false)
 			expiring("ahead", time.Hour)
-			clock.set(-year)
+			clock.step(-year)
 			// After a restart, only log time is still ahead, as in data directories written by
 			// older versions.
 			if restart {
@@ -204,7 +204,7 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			n.mustSync(t)
 			is("after the correction", "after", true)
 			is("after the correction", "ever", true)
-			clock.pass(9 * time.Minute)
+			clock.advance(9 * time.Minute)
 			sweepAll(n)
 			n.mustSync(t)
 			sweepAll(n)
@@ -212,7 +212,7 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			closeNode(t, n)
 			n = open(t, clockedOptions(clock, disk, policy))
 			is("after a restart", "after", true)
-			clock.pass(2 * time.Minute)
+			clock.advance(2 * time.Minute)
 			is("eleven minutes later", "after", false)
 			for _, p := range n.set.Present() {
 				if p.Group().LogTime().Ahead(n.Now()) {

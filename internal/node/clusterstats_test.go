@@ -48,7 +48,7 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 						return false
 					}
 				}
-				if leads != partitions || len(s.Peers) != 2 || s.Raft.WorkerTurns == 0 || s.Raft.WorkerBusySeconds == 0 {
+				if leads != partitions || len(s.Peers) != 2 || s.Raft.WorkerIterations == 0 || s.Raft.WorkerBusySeconds == 0 {
 					return false
 				}
 				sum.Raft.Leaders += s.Raft.Leaders
@@ -72,7 +72,7 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 
 // A node reports that it is detached if it cannot reach a leader or has been removed from the
 // cluster.
-func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
+func TestClusterStats_IsolatedOrRemovedNodeIsDetached(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
@@ -85,7 +85,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		c.nodes[1] = nil
 		c.nodes[2] = nil
 		time.Sleep(2 * peers.SilentMs * time.Millisecond) // simulated time
-		age, _ := left.gossip.ProofAge()
+		age, _ := left.gossip.SinceLastProbe()
 		time.Sleep(time.Minute - age)
 		if why := left.status.Detached(); !strings.Contains(why, "for 1m0s") {
 			t.Errorf(`after a minute of isolation, Detached() = %q, want it to contain "for 1m0s"`, why)

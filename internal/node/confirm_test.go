@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-func TestConfirm_SyncedWriteSurvivesAPowerCutUnderEveryPolicy(t *testing.T) {
+func TestConfirm_SyncedWriteSurvivesPowerLossUnderEveryPolicy(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, partitions: 1}
@@ -37,7 +37,7 @@ func TestConfirm_SyncedWriteSurvivesAPowerCutUnderEveryPolicy(t *testing.T) {
 
 // While a follower's fsync hangs, that follower must not confirm the write, and the leader must not
 // count it as a replica that has the write.
-func TestConfirm_ClaimsNothingThatANodeLacks(t *testing.T) {
+func TestConfirm_DoesNotCountAReplicaWithAHungDisk(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, partitions: 1}

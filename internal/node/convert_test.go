@@ -32,7 +32,7 @@ func modeOptions(t *testing.T, disk vfs.FS, raft bool) Options {
 
 // checkBothModes starts a node on a copy of disk, once standalone and once with a peer address, and
 // checks that its contents equal want.
-func startsInBothModesWith(t *testing.T, disk *vfs.Mem, want string) {
+func checkBothModes(t *testing.T, disk *vfs.Mem, want string) {
 	t.Helper()
 	for _, raft := range []bool{false, true} {
 		n := open(t, modeOptions(t, disk.CrashClone(nil), raft))
@@ -52,7 +52,7 @@ func startsInBothModesWith(t *testing.T, disk *vfs.Mem, want string) {
 // The node switches between standalone and Raft mode at every startup, which converts its data
 // directory. The test simulates a crash at every write, sync and rename of each conversion, and
 // checks that the node then recovers all data in either mode.
-func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
+func TestConvert_SurvivesACrashAtAnyPointInEitherDirection(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cuts := mathrand.New(mathrand.NewSource(int64(suite.Seed(t))))
@@ -65,7 +65,7 @@ func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
 			c.enabled = false
 			c.mu.Unlock()
 			for _, crash := range c.crashes {
-				startsInBothModesWith(t, crash.disk, canonical(model))
+				checkBothModes(t, crash.disk, canonical(model))
 			}
 			for i := range 20 {
 				key := fmt.Sprint("key", (7*start+i)%30)
@@ -80,7 +80,7 @@ func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
 			disk = disk.CrashClone(nil)
 			closeNode(t, n)
 		}
-		startsInBothModesWith(t, disk, canonical(model))
+		checkBothModes(t, disk, canonical(model))
 	})
 }
 
@@ -94,7 +94,7 @@ func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
 			n := open(t, modeOptions(t, disk, start == 1))
 			mustPut(t, n, "key", "value")
 			p := n.set.Partition([]byte("key"))
-			if got := p.Lineage().At(last + 1); start > 0 && got != n.timeline {
+			if got := p.Timelines().At(last + 1); start > 0 && got != n.timeline {
 				t.Errorf("startup %d: entry %d is on timeline %v, want %v", start, last+1, got, n.timeline)
 			}
 			last = p.State().Index
@@ -103,14 +103,14 @@ func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
 	})
 }
 
-func TestConvert_PeersGetSideloadedValuesOfTheStandaloneNode(t *testing.T) {
+func TestConvert_PeersReceiveValuesSideloadedInStandaloneMode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
 		c.stop(0)
 		o := c.opts[0]
 		o.Cluster = &ClusterOptions{}
 		n := open(t, o)
-		c.hooks[0].set(refuseSideloaded)
+		c.hooks[0].set(failSideloadWrites)
 		growList(t, n, 2, 0)
 		if err := moveList(t, n, 2, 1, true); err != nil {
 			t.Fatal(err)
@@ -162,7 +162,7 @@ func TestConvert_NodeThatHadPeersDoesNotStartStandalone(t *testing.T) {
 
 // Only the coordinator can finish a prepared transaction, and a standalone node does not run a
 // coordinator.
-func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing.T) {
+func TestConvert_PendingTransactionPreventsStandaloneStartup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		n := open(t, modeOptions(t, disk, true))
@@ -176,7 +176,7 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 			ID: txn.ID{Epoch: 1, Counter: 1 << 20}, Participants: []int{0, 1}, LastSlot: uint16(last),
 			AllKeys: true,
 		}
-		err := n.set.Writer.Participate(p, prepare, nil, func(_ txn.Answer, err error) { prepared <- err })
+		err := n.set.Writer.Participate(p, prepare, nil, func(_ txn.Reply, err error) { prepared <- err })
 		if err != nil || <-prepared != nil || p.Locks() == nil {
 			t.Fatalf("Participate() = %v, want nil and a prepared transaction that holds locks", err)
 		}
@@ -193,13 +193,13 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 			return n.set.Reader.AwaitRead(t.Context(), p) == nil && p.Locks() == nil
 		})
 		closeNode(t, n)
-		startsInBothModesWith(t, crashed, "")
+		checkBothModes(t, crashed, "")
 	})
 }
 
 // A single node has no peer that could replace its data, so datadir.Repair must also work on its
 // Raft groups.
-func TestRepair_WorksOnALoneNodeWithAPeerAddress(t *testing.T) {
+func TestRepair_WorksOnASingleNodeWithAPeerAddress(t *testing.T) {
 	for name, harm := range map[string]func(t *testing.T, disk vfs.FS){
 		"corrupt log": func(t *testing.T, disk vfs.FS) {
 			overwrite(t, disk, files(t, disk, "log", ".wal")[0], 4200, []byte(strings.Repeat("damage", 1000)))
@@ -227,14 +227,14 @@ func TestRepair_WorksOnALoneNodeWithAPeerAddress(t *testing.T) {
 			if report, err := datadir.Repair(disk, "data", datadir.Options{Apply: true}); err != nil {
 				t.Fatalf("Repair failed: %v; report: %+v", err, report)
 			}
-			startsInBothModesWith(t, disk, saved)
+			checkBothModes(t, disk, saved)
 		})
 	}
 }
 
 // A single node has no peer that could send it a snapshot. It therefore retains the log between its
 // snapshots, so that it can recover from an older snapshot if the newest is corrupt.
-func TestSnapshot_OfALoneRaftGroupMayBeDamaged(t *testing.T) {
+func TestSnapshot_SingleVoterSurvivesACorruptSnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		n := open(t, modeOptions(t, disk, true))
@@ -255,7 +255,7 @@ func TestSnapshot_OfALoneRaftGroupMayBeDamaged(t *testing.T) {
 				newest = path
 			}
 		}
-		damage(t, disk, newest)
-		startsInBothModesWith(t, disk, want)
+		corruptFile(t, disk, newest)
+		checkBothModes(t, disk, want)
 	})
 }

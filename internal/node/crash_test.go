@@ -54,17 +54,17 @@ func (c *crasher) hook(op vfs.Op) error {
 // between file operations, and checks the recovered data. With the fsync policy always, the data
 // must contain every acknowledged write, and the write in flight must be either complete or absent.
 // With everysec and never, the data may be an earlier state, but no older than the last sync.
-func TestPowerCut_AtAnyBoundaryLosesNothingAcknowledged(t *testing.T) {
+func TestPowerCut_LosesNoAcknowledgedWrite(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
 			for round := range suite.Size[uint64](1, 3) {
-				powerCuts(t, policy, suite.Seed(t)+round)
+				testPowerFailures(t, policy, suite.Seed(t)+round)
 			}
 		})
 	}
 }
 
-func powerCuts(t *testing.T, policy wal.SyncPolicy, seed uint64) {
+func testPowerFailures(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	mem := vfs.NewMem()
 	c := &crasher{mem: mem, rng: mathrand.New(mathrand.NewSource(int64(seed))), every: 12}

@@ -61,7 +61,7 @@ func submit(n *Node, key, value string) (pos uint64, err error) {
 // This test fails one fsync of the log and lets all later ones succeed. The node must report the
 // failure exactly once and acknowledge no further writes. A restart must recover all acknowledged
 // writes.
-func TestDisk_FailedFsyncEndsTheNode(t *testing.T) {
+func TestDisk_FailedFsyncIsFatal(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { failedFsync(t, policy) }) })
 	}
@@ -109,12 +109,12 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 		t.Errorf("Safe() = %v with %d more OnFatal calls, want no more calls and, with the policy always, false",
 			n.set.Log.Safe(pos), len(fatal))
 	}
-	holds(t, disk.CrashClone(nil), policy, want)
+	checkRecovers(t, disk.CrashClone(nil), policy, want)
 }
 
 // With a policy that does not wait for fsync, a reply still depends on write(2), so a failed write
 // must not be acknowledged.
-func TestDisk_FailedWriteIsNotSettled(t *testing.T) {
+func TestDisk_FailedWriteIsNotAcknowledged(t *testing.T) {
 	var s switchable
 	o := smallOptions(s.on(vfs.NewMem()), wal.EverySec)
 	var reports atomic.Int32
@@ -136,7 +136,7 @@ func TestDisk_FailedWriteIsNotSettled(t *testing.T) {
 
 // On a full disk, the node must reject writes, continue to serve reads, and be able to restart.
 // Writes must succeed again once space is available.
-func TestDisk_FullDiskRefusesWritesAndRecovers(t *testing.T) {
+func TestDisk_FullDiskRejectsWritesAndRecovers(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fullDisk(t, policy) }) })
 	}
@@ -192,7 +192,7 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 	model["again"] = "there is space"
 	snapshotNow(t, n)
 	closeNode(t, n)
-	holds(t, disk, policy, canonical(model))
+	checkRecovers(t, disk, policy, canonical(model))
 }
 
 // A new node on a full disk must fail with an error that mentions the lack of space, and must start
@@ -200,12 +200,12 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 func TestDisk_NewNodeReportsAFullDisk(t *testing.T) {
 	disk := vfs.NewMem()
 	disk.SetLimit(1000)
-	if err := refused(t, disk); (!errors.Is(err, wal.ErrNoSpace) && !errors.Is(err, syscall.ENOSPC)) ||
+	if err := startupError(t, disk); (!errors.Is(err, wal.ErrNoSpace) && !errors.Is(err, syscall.ENOSPC)) ||
 		!strings.Contains(err.Error(), "space") {
 		t.Errorf("startup returned %v, want an out-of-space error", err)
 	}
 	disk.SetLimit(math.MaxInt64)
-	holds(t, disk, wal.Always, "")
+	checkRecovers(t, disk, wal.Always, "")
 }
 
 // This test fails each step of a snapshot round, once with a full disk and once with an I/O error.
@@ -248,7 +248,7 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 					if got := contents(n); got != canonical(model) {
 						t.Errorf("after the failed round, node contains\n%s\nwant\n%s", got, canonical(model))
 					}
-					holds(t, disk.CrashClone(nil), wal.Always, canonical(model))
+					checkRecovers(t, disk.CrashClone(nil), wal.Always, canonical(model))
 					s.clear()
 					snapshotNow(t, n)
 					if left := files(t, disk, "snapshots", ".tmp"); len(left) > 1 ||
@@ -256,7 +256,7 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 						t.Errorf("temporary files remain after a successful round: %v", left)
 					}
 					closeNode(t, n)
-					holds(t, disk, wal.Always, canonical(model))
+					checkRecovers(t, disk, wal.Always, canonical(model))
 				})
 			}
 		}
@@ -289,21 +289,21 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	}
 	<-stalled
 	last := first
-	refusals := map[error]int{}
+	rejections := map[error]int{}
 	for range 10 * n.opts.LogQueueBytes / 1000 { // ten times the queue's limit
 		pos, err := submit(n, "key", strings.Repeat("x", 1000))
 		if err == nil {
 			last = pos
 		} else {
-			refusals[err]++
+			rejections[err]++
 		}
 	}
-	if len(refusals) == 0 {
+	if len(rejections) == 0 {
 		t.Error("all writes were accepted on a stalled disk, want some to be rejected")
 	}
 	// Either the queue is full or the next segment is waiting for the disk. Both errors name the
 	// relevant setting.
-	for err := range refusals {
+	for err := range rejections {
 		if status, text, _ := partition.StatusOf(err); status != wire.Busy || !strings.Contains(text, "log-") {
 			t.Errorf("write was rejected with %v (%s), want Busy and the name of a log setting", status, text)
 		}
@@ -315,13 +315,13 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 		t.Error("while the fsync hangs, want the write and reads of its key to be unsafe, and reads of " +
 			"another key to be safe")
 	}
-	holds(t, disk.CrashClone(nil), wal.Always, before)
+	checkRecovers(t, disk.CrashClone(nil), wal.Always, before)
 	s.clear()
 	close(release)
 	suite.Eventually(t, "the last write is safe", func() bool { return n.set.Log.Safe(last) })
 	mustPut(t, n, "key", "after")
 	closeNode(t, n)
-	holds(t, disk, wal.Always, "key=after\nother=old\n")
+	checkRecovers(t, disk, wal.Always, "key=after\nother=old\n")
 }
 
 // dependsOn returns the log position that the reply to a read of key depends on.
@@ -384,7 +384,7 @@ func TestDisk_WritesQueuedBehindAnFsyncAreNotAcknowledgedWithIt(t *testing.T) {
 
 // This test runs many writers at full speed against a slow disk. The node must reject the excess as
 // busy, keep its log queue within the limit, and work normally afterward.
-func TestDisk_OverloadIsRefusedAndTheNodeRecovers(t *testing.T) {
+func TestDisk_OverloadIsRejectedAndTheNodeRecovers(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
 	n := open(t, smallOptions(s.on(disk), wal.Always))
@@ -435,7 +435,7 @@ func TestDisk_OverloadIsRefusedAndTheNodeRecovers(t *testing.T) {
 }
 
 // A write that is too large for the log must be rejected before it is assigned an index.
-func TestDisk_WriteTooLargeForTheLogIsRefusedWithoutATrace(t *testing.T) {
+func TestDisk_OversizedWriteIsRejectedWithoutSideEffects(t *testing.T) {
 	for _, policy := range policies {
 		disk := vfs.NewMem()
 		n := open(t, smallOptions(disk, policy))
@@ -452,6 +452,6 @@ func TestDisk_WriteTooLargeForTheLogIsRefusedWithoutATrace(t *testing.T) {
 		mustPut(t, n, "key", strings.Repeat("y", 8000))
 		want := contents(n)
 		closeNode(t, n)
-		holds(t, disk, policy, want)
+		checkRecovers(t, disk, policy, want)
 	}
 }

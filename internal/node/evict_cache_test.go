@@ -69,7 +69,7 @@ func callEntry(t *testing.T, commands ...string) []byte {
 func (c *cacheNodes) try(key string, entry []byte) error {
 	n := c.leader(key)
 	o := newOutcome()
-	if n.set.Limiter.Refuses() {
+	if n.set.Limiter.ShouldReject() {
 		return memory.ErrLimit
 	}
 	if _, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, o); err != nil || !n.Clustered() {
@@ -184,7 +184,7 @@ func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
 		c, cluster := clusterCache(t, "allkeys-lru", cacheLimit, cacheLimit, cacheLimit)
 		c.churn(c.all[0], "hset", "old", 800)
 		cluster.split(0, 4)
-		cluster.divided(0, 4)
+		cluster.awaitSplit(0, 4)
 		suite.Eventually(t, "the cache stays full", func() bool { return c.all[0].set.Limiter.Usage.Data() > cacheLimit/100*95 })
 		c.churn(c.all[0], "hset", "new", 100)
 		for i := range 100 {
@@ -195,7 +195,7 @@ func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
 	})
 }
 
-func TestEviction_MakesRoomOnAFollowerWithASmallerLimit(t *testing.T) {
+func TestEviction_FreesMemoryOnAFollowerWithASmallerLimit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := clusterCache(t, "allkeys-lru", 0, cacheLimit, 0)
@@ -205,7 +205,7 @@ func TestEviction_MakesRoomOnAFollowerWithASmallerLimit(t *testing.T) {
 
 // The old keys are spread over all partitions, while the new keys all go to one. Eviction must
 // choose the least recently used keys across partitions.
-func TestEviction_TakesTheLeastRecentlyUsedKeys(t *testing.T) {
+func TestEviction_EvictsTheLeastRecentlyUsedKeys(t *testing.T) {
 	c := singleCache(t, "allkeys-lru", 4)
 	n := c.all[0]
 	for i := range 450 {
@@ -245,7 +245,7 @@ func TestEviction_TakesTheLeastRecentlyUsedKeys(t *testing.T) {
 	}
 }
 
-func TestEviction_RefusesAValueThatWouldEmptyTheCache(t *testing.T) {
+func TestEviction_RejectsAValueThatWouldEmptyTheCache(t *testing.T) {
 	c := singleCache(t, "allkeys-lru", 4)
 	c.churn(c.all[0], "set", "key", 700)
 	huge := command.AppendPut(command.Begin(nil), []byte("huge"), make([]byte, cacheLimit), command.PutOp{})
@@ -270,7 +270,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 		for _, format := range []string{"copy {a} {a}%d", "setrange {a}%d 500000 x"} {
 			n := c.leader("{a}")
 			var outcomes []*outcome
-			for i := 0; i < 100 && !n.set.Limiter.Refuses(); i++ {
+			for i := 0; i < 100 && !n.set.Limiter.ShouldReject(); i++ {
 				o := newOutcome()
 				if _, err := n.set.Writer.Submit(n.set.Partition([]byte("a")), n.Now(), callEntry(t, fmt.Sprintf(format, i)), o); err == nil {
 					outcomes = append(outcomes, o)

@@ -20,7 +20,7 @@ import (
 )
 
 // putWithRetry writes a value and, like a client session, retries while the node is busy.
-func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
+func putWithRetry(t *testing.T, n *Node, key, value []byte) (err error) {
 	suite.Eventually(t, "the node is no longer busy", func() bool {
 		_, err = n.set.Writer.Submit(n.set.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil)
 		return !errors.Is(err, wal.ErrBusy)
@@ -28,16 +28,16 @@ func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
 	return err
 }
 
-func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
+func TestEviction_FreesMemoryAndKeepsHotKeys(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 2 << 20})
 	n.set.Limiter.Evictor.SetEviction("allkeys-lru")
 	value := make([]byte, 100)
 	put := func(key string) {
 		t.Helper()
-		if n.set.Limiter.Refuses() {
-			suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.Refuses() })
+		if n.set.Limiter.ShouldReject() {
+			suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.ShouldReject() })
 		}
-		if err := putPatiently(t, n, []byte(key), value); err != nil {
+		if err := putWithRetry(t, n, []byte(key), value); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,12 +62,12 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	}
 	// No key has a TTL, so this policy cannot evict anything.
 	n.set.Limiter.Evictor.SetEviction("volatile-lru")
-	for i := 0; !n.set.Limiter.Refuses(); i++ {
+	for i := 0; !n.set.Limiter.ShouldReject(); i++ {
 		if i > 100_000 {
 			t.Fatal("writes are still accepted after 100000 keys, want them to be rejected at the limit")
 		}
 		key := fmt.Appendf(nil, "more:%d", i)
-		if err := putPatiently(t, n, key, value); err != nil {
+		if err := putWithRetry(t, n, key, value); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -75,18 +75,18 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 
 // Writes must not fail merely because the evictor is slower than the clients, whatever the size of
 // the values.
-func TestEviction_IsAsFastAsWrites(t *testing.T) {
+func TestEviction_KeepsUpWithWrites(t *testing.T) {
 	for _, size := range []int{1 << 10, 200 << 10} {
 		n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 4 << 20})
 		n.set.Limiter.Evictor.SetEviction("allkeys-lru")
 		value := make([]byte, size)
 		for i := range 20_000 << 10 / size {
-			if n.set.Limiter.Refuses() {
+			if n.set.Limiter.ShouldReject() {
 				t.Fatalf("value size %d: write %d was rejected with %d bytes in use, want eviction to keep up",
 					size, i, n.set.Limiter.Usage.Used())
 			}
 			key := fmt.Appendf(nil, "k%d", i)
-			if err := putPatiently(t, n, key, value); err != nil {
+			if err := putWithRetry(t, n, key, value); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -96,7 +96,7 @@ func TestEviction_IsAsFastAsWrites(t *testing.T) {
 
 // A node's last message before it dies may report that its memory is full. The surviving nodes must
 // not keep evicting keys on its behalf.
-func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
+func TestEviction_IsNotTriggeredByADeadNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.EverySec)
@@ -143,9 +143,9 @@ func TestEviction_EvictedKeysHaveTheirOwnEvent(t *testing.T) {
 	n.set.Limiter.Evictor.SetEviction("allkeys-random")
 	value := make([]byte, 10_000)
 	for i := range 500 {
-		suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.Refuses() })
+		suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.ShouldReject() })
 		key := []byte(fmt.Sprint(i))
-		if err := putPatiently(t, n, key, value); err != nil {
+		if err := putWithRetry(t, n, key, value); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -219,7 +219,7 @@ func fill(t testing.TB, n *Node, rng *rand.Rand, count int, model map[string]str
 }
 
 // checkRecovers starts a node on disk and checks that its contents equal want.
-func holds(t testing.TB, disk vfs.FS, policy wal.SyncPolicy, want string) {
+func checkRecovers(t testing.TB, disk vfs.FS, policy wal.SyncPolicy, want string) {
 	t.Helper()
 	n := open(t, smallOptions(disk, policy))
 	got := contents(n)
@@ -231,14 +231,14 @@ func holds(t testing.TB, disk vfs.FS, policy wal.SyncPolicy, want string) {
 
 // files returns the paths of the files with the given suffix in dir, which is relative to the data
 // directory.
-func files(t testing.TB, fs vfs.FS, dir, ending string) (paths []string) {
+func files(t testing.TB, fs vfs.FS, dir, suffix string) (paths []string) {
 	t.Helper()
 	names, err := fs.List("data/" + dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, ending) {
+		if strings.HasSuffix(name, suffix) {
 			paths = append(paths, "data/"+dir+"/"+name)
 		}
 	}
@@ -276,7 +276,7 @@ func overwrite(t testing.TB, fs vfs.FS, path string, off int64, b []byte) {
 }
 
 // corruptFile flips a bit in the middle of a file.
-func damage(t testing.TB, fs vfs.FS, path string) {
+func corruptFile(t testing.TB, fs vfs.FS, path string) {
 	t.Helper()
 	b := readFile(t, fs, path)
 	at := len(b) / 2
@@ -285,7 +285,7 @@ func damage(t testing.TB, fs vfs.FS, path string) {
 
 // startupError starts a node on disk and returns the error with which startup fails. It fails the
 // test if the node starts.
-func refused(t testing.TB, disk vfs.FS) error {
+func startupError(t testing.TB, disk vfs.FS) error {
 	t.Helper()
 	n, err := Open(smallOptions(disk, wal.Always))
 	if err != nil {

@@ -28,11 +28,11 @@ import (
 
 // clusterWithData returns a three-node cluster and its contents. The logs have been truncated, so
 // part of the data exists only in snapshots.
-func written(t *testing.T) (c *testCluster, want map[string]string) {
+func clusterWithData(t *testing.T) (c *testCluster, want map[string]string) {
 	c = startPeers(t, 3, wal.Always)
 	want = map[string]string{}
 	c.settled(3)
-	for round := 0; !c.shortened(); round++ {
+	for round := 0; !c.allTruncated(); round++ {
 		for i := range 30 {
 			key := fmt.Sprint("key-", i)
 			want[key] = strings.Repeat("v", 3000+round)
@@ -48,7 +48,7 @@ func written(t *testing.T) (c *testCluster, want map[string]string) {
 }
 
 // allTruncated reports whether every node has truncated its log.
-func (c *testCluster) shortened() bool {
+func (c *testCluster) allTruncated() bool {
 	return !slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.log.Stats().TruncatedSegments == 0 })
 }
 
@@ -66,11 +66,11 @@ func snapshotsOf(t *testing.T, disk vfs.FS, group uint32) (paths []string) {
 }
 
 // corruptGroup flips a bit in each of a group's snapshots and returns the number of snapshots.
-func damageGroup(t *testing.T, disk vfs.FS, group uint32) int {
+func corruptGroup(t *testing.T, disk vfs.FS, group uint32) int {
 	t.Helper()
 	paths := snapshotsOf(t, disk, group)
 	for _, path := range paths {
-		damage(t, disk, path)
+		corruptFile(t, disk, path)
 	}
 	return len(paths)
 }
@@ -95,19 +95,19 @@ func (c *testCluster) replicaOn(i int, group uint64) (r meta.Replica, settled bo
 
 // A node restarts with all snapshots of one partition corrupt. It must receive a new replica from
 // its peers, including the writes that it missed, and keep the corrupt files.
-func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
+func TestHeal_CorruptPartitionIsRestoredFromPeers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, want := written(t)
+		c, want := clusterWithData(t)
 		for _, i := range []int{0, 2} { // the founder and a node that joined later
 			group := uint64(1 + i)
 			before, _ := c.replicaOn(i, group)
 			c.stop(i)
-			bad := damageGroup(t, c.disks[i], uint32(group))
+			bad := corruptGroup(t, c.disks[i], uint32(group))
 			c.put("meanwhile", fmt.Sprint(i))
 			want["meanwhile"] = fmt.Sprint(i)
 			c.start(i)
-			c.healed(i, group, before.ID)
+			c.awaitHealed(i, group, before.ID)
 			c.settled(3)
 			c.holdEverywhere(want)
 			for key, value := range want {
@@ -131,7 +131,7 @@ func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
 }
 
 // awaitHealed waits until node i has a voting replica of the group with an ID greater than id.
-func (c *testCluster) healed(i int, group, id uint64) {
+func (c *testCluster) awaitHealed(i int, group, id uint64) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the node has a new voting replica", func() bool {
 		r, settled := c.replicaOn(i, group)
@@ -142,14 +142,14 @@ func (c *testCluster) healed(i int, group, id uint64) {
 // This test simulates power failures between the file operations of a node that is healing. The
 // node must always start again, with the corrupt replica either quarantined or already removed. The
 // replica must never return to service, and its corrupt files must be kept.
-func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
+func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, want := written(t)
+		c, want := clusterWithData(t)
 		const i, group = 2, 1
 		before, _ := c.replicaOn(i, group)
 		c.stop(i)
-		damageGroup(t, c.disks[i], group)
+		corruptGroup(t, c.disks[i], group)
 		var bad [][]byte
 		for _, path := range snapshotsOf(t, c.disks[i], group) {
 			bad = append(bad, readFile(t, c.disks[i], path))
@@ -157,7 +157,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 		cuts := &crasher{mem: c.disks[i], rng: mathrand.New(mathrand.NewSource(newRand(t).Int64())), every: 1, enabled: true}
 		c.hooks[i].set(cuts.hook)
 		c.start(i)
-		c.healed(i, group, before.ID)
+		c.awaitHealed(i, group, before.ID)
 		c.holdEverywhere(want)
 		for j := range c.nodes {
 			if c.nodes[j] != nil {
@@ -166,7 +166,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			}
 		}
 		c.hooks[i].clear()
-		apart := 0
+		quarantined := 0
 		gone := 0
 		last := len(cuts.crashes)
 		for at, crash := range cuts.crashes {
@@ -186,7 +186,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			var st raftgroup.Status
 			here := false
 			n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(group) })
-			damaged := n.lost.Damaged(group).Replica
+			damaged := n.lost.Corrupt(group).Replica
 			switch {
 			case here && st.Replica <= before.ID:
 				t.Fatalf("crash %d before %+v: corrupt replica %d is running again", at, crash.at, st.Replica)
@@ -194,7 +194,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 				t.Fatalf("crash %d before %+v: replica %d is unexpectedly quarantined (it was already "+
 					"removed at %d earlier crash points)", at, crash.at, damaged, gone)
 			case damaged != 0:
-				apart++
+				quarantined++
 			case n.lost.GoneUpTo(group) < before.ID && !here:
 				t.Fatalf("crash %d before %+v: the replica is gone, but its removal was not recorded", at, crash.at)
 			default:
@@ -202,9 +202,9 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			}
 			n.Close()
 		}
-		if apart < 3 || gone < 3 {
+		if quarantined < 3 || gone < 3 {
 			t.Errorf("test setup: the replica was quarantined at %d crash points and removed at %d, want "+
-				"at least 3 each", apart, gone)
+				"at least 3 each", quarantined, gone)
 		}
 	})
 }
@@ -233,11 +233,11 @@ func TestHeal_InterruptedHealingResumes(t *testing.T) {
 		"removing the low watermark":    func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS") },
 	} {
 		bubble.Run(t, what, func(t *testing.T) {
-			c, want := written(t)
+			c, want := clusterWithData(t)
 			const i, group = 1, 2
 			before, _ := c.replicaOn(i, group)
 			c.stop(i)
-			bad := damageGroup(t, c.disks[i], group)
+			bad := corruptGroup(t, c.disks[i], group)
 			left := make(chan *vfs.Mem, 1)
 			var started, off atomic.Bool
 			c.hooks[i].set(func(op vfs.Op) error {
@@ -259,7 +259,7 @@ func TestHeal_InterruptedHealingResumes(t *testing.T) {
 			c.put("meanwhile", what)
 			want["meanwhile"] = what
 			c.start(i)
-			c.healed(i, group, before.ID)
+			c.awaitHealed(i, group, before.ID)
 			c.settled(3)
 			c.holdEverywhere(want)
 			if kept := files(t, disk, "damaged", ""); len(kept) != bad {
@@ -300,10 +300,10 @@ func lastInLog(t *testing.T, disk *vfs.Mem, dir string, group uint32) (last uint
 // The same partition is corrupt on two of three nodes. Neither node may remove its replica, even
 // when its log is truncated, and the other partitions must stay available. Once the files on one
 // node are restored, all data must be available again.
-func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
+func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, want := written(t)
+		c, want := clusterWithData(t)
 		const group = 1
 		other := c.keyOf(1)
 		// roll writes until each of the given nodes has truncated the oldest segments of its log.
@@ -345,22 +345,22 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 			good[path] = readFile(t, c.disks[1], path)
 		}
 		for _, i := range []int{1, 2} {
-			damageGroup(t, c.disks[i], group)
+			corruptGroup(t, c.disks[i], group)
 			c.start(i)
 		}
-		hard := c.nodes[1].lost.Damaged(group)
+		hard := c.nodes[1].lost.Corrupt(group)
 		c.put("another", "partition")
 		roll(1)
 		for range 2 {
 			for _, i := range []int{1, 2} {
-				if !c.nodes[i].lost.IsDamaged(group) {
+				if !c.nodes[i].lost.IsCorrupt(group) {
 					t.Fatalf("node %d removed its corrupt replica, want it to stay quarantined", i)
 				}
 				c.stop(i)
 				c.start(i)
 			}
 		}
-		if now := c.nodes[1].lost.Damaged(group); now.Replica != hard.Replica || now.Term < hard.Term || now.Vote != hard.Vote {
+		if now := c.nodes[1].lost.Corrupt(group); now.Replica != hard.Replica || now.Term < hard.Term || now.Vote != hard.Vote {
 			t.Errorf("hard state changed from %+v to %+v, want the same replica and vote, "+
 				"and no lower term", hard, now)
 		}
@@ -387,7 +387,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 		}
 		before, _ := c.replicaOn(2, group)
 		c.start(1)
-		c.healed(2, group, before.ID)
+		c.awaitHealed(2, group, before.ID)
 		c.settled(3)
 		want["another"] = "partition"
 		c.holdEverywhere(want)
@@ -395,7 +395,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 }
 
 // In a two-node cluster, the healthy node is not a majority and cannot replace the corrupt replica.
-func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
+func TestHeal_StartupFailsWithoutAHealthyMajority(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
@@ -407,7 +407,7 @@ func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 			snapshotNow(t, c.nodes[1])
 		}
 		c.stop(1)
-		damageGroup(t, c.disks[1], 1)
+		corruptGroup(t, c.disks[1], 1)
 		for range 2 {
 			n, err := Open(c.opts[1])
 			if err != nil {
@@ -426,10 +426,10 @@ func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 
 // Here the disk returns read errors instead of corrupt data. The file keeps its name until the
 // replica is removed, because the next startup might be able to read it.
-func TestHeal_SnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
+func TestHeal_UnreadableSnapshotIsReplaced(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, want := written(t)
+		c, want := clusterWithData(t)
 		const i, group = 2, 3
 		before, _ := c.replicaOn(i, group)
 		c.stop(i)
@@ -442,7 +442,7 @@ func TestHeal_SnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
 		}
 		c.hooks[i].set(eio)
 		c.start(i)
-		c.healed(i, group, before.ID)
+		c.awaitHealed(i, group, before.ID)
 		c.settled(3)
 		c.holdEverywhere(want)
 		if kept := files(t, c.disks[i], "damaged", ".bad"); len(kept) != len(unreadable) {

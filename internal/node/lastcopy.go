@@ -48,10 +48,10 @@ type LastCopy struct {
 
 // LastCopySource describes one of the directories that RecoverLastCopy read.
 type LastCopySource struct {
-	Path     string
-	Node     string  // node name, as returned by metagroup.Replica.NameOf
-	Supplies []int   // partitions taken from this directory
-	Damage   []error // errors for data that could be read only in part
+	Path       string
+	Node       string  // node name, as returned by metagroup.Replica.NameOf
+	Supplies   []int   // partitions taken from this directory
+	Corruption []error // errors for data that could be read only in part
 
 	dir      *datadir.Dir
 	readOnly vfs.FS
@@ -104,9 +104,9 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 	}
 	for _, source := range report.Sources {
 		// Without its users, the new cluster would accept any client.
-		if plan.State() == nil && len(source.Damage) > 0 {
+		if plan.State() == nil && len(source.Corruption) > 0 {
 			return nil, fmt.Errorf("the users and settings in %s cannot be read; add the directory of another node: %w",
-				source.Path, source.Damage[0])
+				source.Path, source.Corruption[0])
 		}
 	}
 	report.describe(plan, dirs)

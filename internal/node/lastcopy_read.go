@@ -27,7 +27,7 @@ func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery
 	if dictionary := n.dictionaryCopy(); dictionary != nil { // without it, the data may not fit in memory
 		n.opts.Compression = dictionary.Codec()
 	}
-	n.makeParts(0)
+	n.createComponents(0)
 	for _, p := range n.set.Partitions() {
 		p.Open()
 	}
@@ -49,11 +49,11 @@ func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Direct
 	if err := r.loadSnapshots(ctx); err != nil {
 		return nil, err
 	}
-	s.Damage = nil
+	s.Corruption = nil
 	_, err := r.replayLog(ctx, wal.Options{}, func() error { return nil })
-	isLogDamaged := errors.Is(err, wal.ErrCorrupt)
-	if isLogDamaged {
-		s.Damage = append(s.Damage, err)
+	isLogCorrupt := errors.Is(err, wal.ErrCorrupt)
+	if isLogCorrupt {
+		s.Corruption = append(s.Corruption, err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -64,11 +64,11 @@ func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Direct
 		copies[i] = &salvage.Copy{
 			Dir: found, Committed: r.pointOf(i), Term: hard.Term, Halted: s.dir.IsHalted(g.Group()),
 		}
-		if isLogDamaged {
+		if isLogCorrupt {
 			continue
 		}
 		if gap := g.Finish(); gap != nil {
-			s.Damage = append(s.Damage, gap)
+			s.Corruption = append(s.Corruption, gap)
 			continue
 		}
 		copies[i].Complete = r.describe().StatusOf(g) != statusAbsent
@@ -121,7 +121,7 @@ func (r *recovery) pointOf(group int) salvage.Point {
 		return salvage.Point{Term: at.Term, Index: at.Index, Meta: r.meta.View()}
 	}
 	g := r.partitions[group-1].Group()
-	return salvage.Point{Term: g.State().Term, Index: g.State().Index, Lineage: g.Lineage()}
+	return salvage.Point{Term: g.State().Term, Index: g.State().Index, Lineage: g.Timelines()}
 }
 
 func votersOf(conf *raftgroup.Configuration) (nodes []ring.NodeID) {

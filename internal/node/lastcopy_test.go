@@ -76,7 +76,7 @@ func (d *rescueDisk) wantData(want map[string]string) *LastCopy {
 	return report
 }
 
-func (d *rescueDisk) wantRefusal(text string) {
+func (d *rescueDisk) wantError(text string) {
 	d.t.Helper()
 	_, err := RecoverLastCopy(d.t.Context(), smallOptions(d.fs, wal.Always), d.paths)
 	if err == nil || !strings.Contains(err.Error(), text) {
@@ -96,7 +96,7 @@ func (c *testCluster) volumeSnapshot(i int) *vfs.Mem {
 // loseGroup returns a copy of disk on which all snapshots of the given partition are corrupt.
 func loseGroup(t *testing.T, disk *vfs.Mem, number int) *vfs.Mem {
 	disk = disk.CrashClone(nil)
-	damageGroup(t, disk, partition.GroupID(number))
+	corruptGroup(t, disk, partition.GroupID(number))
 	return disk
 }
 
@@ -118,13 +118,13 @@ func TestLastCopy_ThreeOfFiveNodesHaveAllKeys(t *testing.T) {
 func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, older := written(t)
+		c, older := clusterWithData(t)
 		before := c.volumeSnapshot(0)
 		child := c.reserveSplit(0)
-		c.divided(0, child)
+		c.awaitSplit(0, child)
 		c.settled(3)
 		grandchild := c.reserveSplit(child)
-		c.divided(child, grandchild)
+		c.awaitSplit(child, grandchild)
 		newer := map[string]string{}
 		// Write enough to truncate the splits from the log.
 		for round := range 8 {
@@ -137,9 +137,9 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 		for _, lost := range []int{0, child, grandchild} {
 			want := maps.Clone(newer)
 			maps.DeleteFunc(want, func(key, _ string) bool { return c.partitionOf(key) == lost })
-			damaged := loseGroup(t, after, lost)
-			report := gather(t, damaged).wantData(want)
-			if !slices.Equal(report.Missing, []int{lost}) || len(report.Sources[0].Damage) != 1 {
+			corrupt := loseGroup(t, after, lost)
+			report := gather(t, corrupt).wantData(want)
+			if !slices.Equal(report.Missing, []int{lost}) || len(report.Sources[0].Corruption) != 1 {
 				t.Errorf("report = %+v, want partition %d corrupt and missing", report, lost)
 			}
 			for key, value := range older {
@@ -147,7 +147,7 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 					want[key] = value
 				}
 			}
-			report = gather(t, damaged, before).wantData(want)
+			report = gather(t, corrupt, before).wantData(want)
 			if !slices.Equal(report.Sources[1].Supplies, []int{lost}) || !slices.Contains(report.Behind, lost) {
 				t.Errorf("report = %+v, want partition %d to come from the older copy", report, lost)
 			}
@@ -157,7 +157,7 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 
 // Two copies have different entries at the same term and index. Recovery must fail until the
 // operator prefers one of them.
-func TestLastCopy_OperatorDecidesAContradiction(t *testing.T) {
+func TestLastCopy_OperatorResolvesConflictingCopies(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
@@ -179,10 +179,10 @@ func TestLastCopy_OperatorDecidesAContradiction(t *testing.T) {
 		}
 		for _, side := range []string{"a", "b"} {
 			d := gather(t, forks[0], forks[1], common)
-			d.wantRefusal("users and settings: a and b; partition ")
+			d.wantError("users and settings: a and b; partition ")
 			// Copy c is consistent with both forks, so preferring it resolves nothing.
 			d.paths.Prefer = []string{"c"}
-			d.wantRefusal(salvage.ErrContradiction.Error())
+			d.wantError(salvage.ErrContradiction.Error())
 			d.paths.Prefer = []string{side}
 			if report := d.wantData(map[string]string{"key": side}); report.MetaFrom != side {
 				t.Errorf("MetaFrom = %s, want %s", report.MetaFrom, side)
@@ -191,13 +191,13 @@ func TestLastCopy_OperatorDecidesAContradiction(t *testing.T) {
 	})
 }
 
-func TestLastCopy_CommitsABatchWhosePartsAreInDifferentDirectories(t *testing.T) {
+func TestLastCopy_CommitsATransactionSpreadOverDirectories(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, want := written(t)
+		c, want := clusterWithData(t)
 		for _, number := range []int{1, 2} {
 			key := c.nthKey(number, 100)
-			c.mustParticipate(number, setting(1, key, 0, 1, 2))
+			c.mustParticipate(number, prepareSet(1, key, 0, 1, 2))
 			want[key] = "new"
 		}
 		disk := c.volumeSnapshot(1)
@@ -211,20 +211,20 @@ func TestLastCopy_CommitsABatchWhosePartsAreInDifferentDirectories(t *testing.T)
 func TestLastCopy_ChecksItsDirectories(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, want := written(t)
+		c, want := clusterWithData(t)
 		disk := c.volumeSnapshot(1)
-		gather(t, disk, startPeers(t, 1, wal.Always).volumeSnapshot(0)).wantRefusal("different clusters")
+		gather(t, disk, startPeers(t, 1, wal.Always).volumeSnapshot(0)).wantError("different clusters")
 
 		badLog := disk.CrashClone(nil)
 		segments, _ := badLog.List("data/log")
 		overwrite(t, badLog, "data/log/"+segments[0], 20, []byte("bad header"))
-		if report := gather(t, badLog, disk).wantData(want); len(report.Sources[0].Damage) != 1 {
-			t.Errorf("reported corruption = %v, want one item for the log", report.Sources[0].Damage)
+		if report := gather(t, badLog, disk).wantData(want); len(report.Sources[0].Corruption) != 1 {
+			t.Errorf("reported corruption = %v, want one item for the log", report.Sources[0].Corruption)
 		}
 
 		withoutUsers := disk.CrashClone(nil)
-		damageGroup(t, withoutUsers, 0)
-		gather(t, withoutUsers).wantRefusal("users and settings in a cannot be read")
+		corruptGroup(t, withoutUsers, 0)
+		gather(t, withoutUsers).wantError("users and settings in a cannot be read")
 		d := gather(t, withoutUsers, disk)
 		d.must(vfs.ReplaceFile(d.fs, "a/snapshots/"+snapshot.FileName(1, 9999)+".tmp", "left by a crash"))
 		d.wantData(want)
@@ -235,7 +235,7 @@ func TestLastCopy_ChecksItsDirectories(t *testing.T) {
 			"name one of a":   {From: []string{"a"}, Prefer: []string{"b"}, To: "new"},
 		} {
 			d.paths = paths
-			d.wantRefusal(text)
+			d.wantError(text)
 		}
 	})
 }

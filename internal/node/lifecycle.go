@@ -61,7 +61,7 @@ func (n *Node) Load(ctx context.Context) error {
 }
 
 // runPeriodicTasks performs the periodic tasks that run on the sweeper's goroutine.
-func (n *Node) eachRound(now time.Time) {
+func (n *Node) runPeriodicTasks(now time.Time) {
 	n.backups.Expire(now) // close backups that no client is reading
 	n.set.Idle.Tick(n.clock)
 	if on := n.set.Idle.ReadsAtLeader(); n.own.ReadsAtLeader.Swap(on) != on {

@@ -66,7 +66,7 @@ func TestClose_InterruptsALoad(t *testing.T) {
 		if n.Ready() {
 			t.Error("Ready() = true after Close, want false")
 		}
-		holds(t, disk, wal.Always, canonical(model))
+		checkRecovers(t, disk, wal.Always, canonical(model))
 	}
 }
 
@@ -178,7 +178,7 @@ func TestClose_InterruptsASnapshot(t *testing.T) {
 	if st := n.snapshots.Status(); st.Running || st.Failed != 0 {
 		t.Errorf("after Close, Status() = %+v, want no running or failed snapshot", st)
 	}
-	holds(t, disk, wal.Always, canonical(model))
+	checkRecovers(t, disk, wal.Always, canonical(model))
 }
 
 func TestLifecycle_DirectoryDeterminesTheNumberOfPartitions(t *testing.T) {

@@ -64,10 +64,10 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		n, long, release := c.beginLongEntry(key)
 		p := n.set.Partitions()[0]
 
-		answered := make(chan bool)
-		go func() { answered <- n.loop.DoAndWait(func() {}) }()
+		responded := make(chan bool)
+		go func() { responded <- n.loop.DoAndWait(func() {}) }()
 		select {
-		case <-answered:
+		case <-responded:
 		case <-time.After(30 * time.Second):
 			t.Fatal("the Raft loop is blocked by the long entry")
 		}
@@ -83,7 +83,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		// loop.
 		write := newOutcome()
 		read := newOutcome()
-		_, refusal := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
+		_, submitErr := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
 		if grant, err := n.set.Reader.BeginRead(p, wire.Local, 0, read); err != nil || !grant.Wait {
 			t.Fatalf("BeginRead() = %+v, %v; want Wait to be set, so that the read does not block "+
 				"on a lock stripe", grant, err)
@@ -98,7 +98,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 			t.Errorf("the read queued behind the long entry failed: %v", err)
 		}
 		// The write may fail, because an overloaded machine can cause an election.
-		if refusal == nil && <-write.done == nil && c.get(key) != "next" {
+		if submitErr == nil && <-write.done == nil && c.get(key) != "next" {
 			t.Error("the write queued behind the long entry was acknowledged but lost")
 		}
 	})

@@ -15,7 +15,7 @@ import (
 // The target placement assigns a node a replica ID that the node has already recorded as removed,
 // so the node ignores all messages for that ID. The cluster must time out the learner and assign a
 // new ID.
-func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
+func TestLearner_IsReplacedIfItsNodeHasDroppedItsID(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)

@@ -46,7 +46,7 @@ func TestLostLog_NodeThatHasLostItsLogDoesNotStart(t *testing.T) {
 
 // Older versions did not write the FLOORS file, which records that the log is in use. A node must
 // be able to start on such a directory even if there is no space to create the file.
-func TestLostLog_FullDiskDoesNotKeepAStandaloneNodeFromStarting(t *testing.T) {
+func TestLostLog_StandaloneNodeStartsOnAFullDisk(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	mustPut(t, n, "key", "value")
@@ -68,7 +68,7 @@ func TestLostLog_FullDiskDoesNotKeepAStandaloneNodeFromStarting(t *testing.T) {
 
 // memberDisk runs a three-node cluster for the given number of snapshot rounds and returns the disk
 // and options of one node. Node 0 is the founder. The last write is only in the log.
-func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
+func memberDisk(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 	t.Helper()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -129,7 +129,7 @@ func TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
 }
 
 func loseRecords(t *testing.T, rounds int) {
-	whole, o := afterCompany(t, 0, rounds)
+	whole, o := memberDisk(t, 0, rounds)
 	segments := files(t, whole, "log", ".wal")
 	if alone, err := startFounder(t, o, whole.CrashClone(nil)); err != nil || len(alone) > 0 {
 		t.Fatalf("with no files deleted: error = %v, groups served alone = %v; want nil and none", err, alone)
@@ -193,7 +193,7 @@ func loseRecords(t *testing.T, rounds int) {
 
 // Only the manifest is left, so the directory looks as if the node had not joined yet. The cluster
 // knows that the node is a member and must reject it.
-func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
+func TestLostLog_MemberThatHasLostEverythingIsRejected(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -225,7 +225,7 @@ func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 
 // A node can catch up and become a voter while its join request is waiting for a slow seed. The
 // next seed then mistakes it for a member that has lost its data. Join must succeed anyway.
-func TestLostLog_NodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
+func TestLostLog_JoinSucceedsIfTheNodeIsAlreadyAVoter(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)

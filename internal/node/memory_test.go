@@ -25,7 +25,7 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 		c.settled(3)
 		c.nodes[1].set.Limiter.Usage.SetLimit(limit)
 		value := strings.Repeat("x", 4000)
-		var refused, accepted []string
+		var rejected, accepted []string
 		submit := func(key string, entry []byte) error {
 			n := c.leader(c.partitionOf(key))
 			o := newOutcome()
@@ -37,7 +37,7 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 		put := func(key string) error {
 			return submit(key, command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{}))
 		}
-		for i := 0; len(refused) < 100; i++ {
+		for i := 0; len(rejected) < 100; i++ {
 			key := fmt.Sprint(i)
 			if c.nodes[1].set.Reader.Leads(c.nodes[1].set.Partition([]byte(key))) {
 				// The leader's own limit is enforced by the server, which this test bypasses.
@@ -45,7 +45,7 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 			}
 			switch err := put(key); {
 			case errors.Is(err, memory.ErrLimit):
-				refused = append(refused, key)
+				rejected = append(rejected, key)
 			case err == nil:
 				accepted = append(accepted, key)
 			}
@@ -58,6 +58,6 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 				return submit(key, command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{})) == nil
 			})
 		}
-		suite.Eventually(t, "writes are accepted again", func() bool { return put(refused[0]) == nil })
+		suite.Eventually(t, "writes are accepted again", func() bool { return put(rejected[0]) == nil })
 	})
 }

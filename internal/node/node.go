@@ -47,7 +47,7 @@ type Node struct {
 	log               *wal.Log     // set by Load; nil if nothing is stored on disk
 	nodeID, clusterID ring.NodeID
 	timeline          changelog.Timeline     // timeline of the entries that this process appends
-	byDefault         bool                   // whether the partition count was left at its default
+	defaultLayout     bool                   // whether the partition count was left at its default
 	firstVersion      clusterversion.Version // initial version if this node founds a cluster
 	now               monoclock.Clock
 	clock             timeutil.AlignedClock

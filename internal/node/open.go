@@ -53,7 +53,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.openDictionary()
 	if n.opts.Cluster == nil {
-		n.makeParts(0)
+		n.createComponents(0)
 		return n, nil
 	}
 	if err := n.openCluster(); err != nil {
@@ -103,7 +103,7 @@ func (n *Node) openDataDir() error {
 		return err
 	}
 	n.dir = dir
-	n.byDefault = n.opts.Partitions == 0 && dir.Partitions == want.Default
+	n.defaultLayout = n.opts.Partitions == 0 && dir.Partitions == want.Default
 	n.opts.Partitions = dir.Partitions
 	n.nodeID = dir.Node
 	n.clusterID = dir.Cluster
@@ -113,7 +113,7 @@ func (n *Node) openDataDir() error {
 // createComponents creates empty partitions and the components that operate on them, in dependency
 // order. boot identifies this run of the process to peers. If it is 0, the node is created without
 // a Raft loop or a network.
-func (n *Node) makeParts(boot uint64) {
+func (n *Node) createComponents(boot uint64) {
 	o := &n.opts
 	// A node with a data directory preallocates every partition that splits could ever create, so
 	// that the slice of partitions never changes.
@@ -166,10 +166,10 @@ func (n *Node) makeParts(boot uint64) {
 	n.catalog.Scripts = &catalog.Scripts{Meta: n.meta, Network: n.network}
 	n.catalog.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
 	n.admin = admin.Executor{Versions: n.catalog.Versions, Confirm: n.set.Confirm}
-	n.makeStorageParts()
+	n.createStorageComponents()
 	n.sweeper = sweeper.New(n.set, sweeper.Config{
 		Clock: &n.now, Ticks: n.clock, Budget: o.SweepBudget, Logger: n.logger,
-		EachRound: n.eachRound,
+		EachRound: n.runPeriodicTasks,
 	})
 	n.status = status.Collector{
 		Identity: stats.Node{
@@ -182,7 +182,7 @@ func (n *Node) makeParts(boot uint64) {
 }
 
 // createStorageComponents creates the components that write partition data to files.
-func (n *Node) makeStorageParts() {
+func (n *Node) createStorageComponents() {
 	o := &n.opts
 	pacer := snapshot.NewPacer(o.SnapshotRate, o.Clock) // snapshots and backups share one rate limit
 	n.files = snapshots.NewStore(snapshots.StoreOptions{

@@ -219,8 +219,8 @@ func (o *Options) hasPeerAddr() bool { return o.Cluster != nil && o.Cluster.Peer
 // several independent writes. The entry must be small relative to a log segment, because each of
 // its writes reserved log space as a small record.
 func (o *Options) sharedBytes() int {
-	const most = 64 << 10
-	return int(min(most, cmp.Or(o.LogSegmentBytes/16, most)))
+	const limit = 64 << 10
+	return int(min(limit, cmp.Or(o.LogSegmentBytes/16, limit)))
 }
 
 // raftLogBytes returns the limit on the total size of the entries that all Raft groups hold in

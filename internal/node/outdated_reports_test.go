@@ -113,7 +113,7 @@ var smallNodeFaults = map[string]func(unequalCluster){
 
 // The small node reports that its memory is full and then stops applying entries, so it cannot
 // withdraw the report. The leaders must stop honoring the outdated report and accept writes again.
-func TestOutdatedReport_StopsNoWrites(t *testing.T) {
+func TestOutdatedReport_DoesNotBlockWrites(t *testing.T) {
 	t.Parallel()
 	for name, inject := range smallNodeFaults {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -189,7 +189,7 @@ func TestReturningReplica_PausesUntilTheDataFits(t *testing.T) {
 
 				remedy(c)
 				suite.Eventually(t, "the cluster is healthy", func() bool {
-					return status.Judge(c.nodes[0].status.ClusterStatus(t.Context())).Verdict == status.Healthy
+					return status.Evaluate(c.nodes[0].status.ClusterStatus(t.Context())).Verdict == status.Healthy
 				})
 				c.wantAllEqual(c.verify())
 			})
@@ -234,7 +234,7 @@ func TestReturningReplica_PausesBeforeWritesThatWereQueuedForIt(t *testing.T) {
 	}
 }
 
-func TestReturningReplica_TakesNoEntryOfUnknownSizeDuringALongOne(t *testing.T) {
+func TestReturningReplica_AdmitsNoEntryOfUnknownSizeDuringALongEntry(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
@@ -269,7 +269,7 @@ func (c unequalCluster) wantPaused() {
 	if data := small.set.Limiter.Usage.Data(); data > smallLimit*3/2 {
 		c.t.Errorf("Data() = %d, want at most 1.5 times the limit of %d", data, smallLimit)
 	}
-	health := status.Judge(c.nodes[0].status.ClusterStatus(c.t.Context()))
+	health := status.Evaluate(c.nodes[0].status.ClusterStatus(c.t.Context()))
 	if !strings.Contains(fmt.Sprint(health), "raise its memory-limit") {
 		c.t.Errorf("cluster health = %v, want advice to raise the memory limit", health)
 	}

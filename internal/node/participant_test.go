@@ -43,7 +43,7 @@ func (c *testCluster) nthKey(partition, n int) string {
 // participate sends m to a partition on n, and returns an error unless the verdict is txn.Yes.
 func participate(n *Node, partition int, m txn.Message) error {
 	done := make(chan error, 1)
-	err := n.set.Writer.Participate(n.set.Partitions()[partition], m, nil, func(a txn.Answer, err error) {
+	err := n.set.Writer.Participate(n.set.Partitions()[partition], m, nil, func(a txn.Reply, err error) {
 		if err == nil && a.Verdict != txn.Yes {
 			err = fmt.Errorf("verdict is %v, want Yes", a.Verdict)
 		}
@@ -62,28 +62,28 @@ func (c *testCluster) mustParticipate(partition int, m txn.Message) {
 }
 
 // prepareSet returns the prepare message of a transaction that sets key to "new".
-func setting(counter uint64, key string, now int64, participants ...int) *txn.Prepare {
+func prepareSet(counter uint64, key string, now int64, participants ...int) *txn.Prepare {
 	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	body.Execute(now, command.AppendPut(nil, []byte(key), []byte("new"), command.PutOp{}), 1)
 	return &txn.Prepare{ID: txn.ID{Epoch: 1, Counter: counter}, Participants: participants, Body: body.Entry()}
 }
 
-func committing(counter uint64) *txn.Finish {
+func commitMessage(counter uint64) *txn.Finish {
 	return &txn.Finish{Epoch: 1, ID: txn.ID{Epoch: 1, Counter: counter}, Commit: true}
 }
 
-func TestParticipant_PendingBatchOutlivesSnapshotsAndPowerCuts(t *testing.T) {
+func TestParticipant_PreparedTransactionSurvivesSnapshotsAndPowerLoss(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
 		inSnapshot := c.nthKey(1, 0)
 		inLog := c.nthKey(2, 0)
-		c.mustParticipate(1, setting(1, inSnapshot, 0, 1, 2))
+		c.mustParticipate(1, prepareSet(1, inSnapshot, 0, 1, 2))
 		for _, n := range c.nodes {
 			suite.Eventually(t, "the transaction is prepared", func() bool { return n.set.Partitions()[1].Locks() != nil })
 			snapshotNow(t, n)
 		}
-		c.mustParticipate(2, setting(1, inLog, 0, 1, 2))
+		c.mustParticipate(2, prepareSet(1, inLog, 0, 1, 2))
 		for i := range c.nodes {
 			c.stop(i)
 		}
@@ -96,17 +96,17 @@ func TestParticipant_PendingBatchOutlivesSnapshotsAndPowerCuts(t *testing.T) {
 				l := c.leader(p).set.Partitions()[p].Locks()
 				return l != nil && l.Writes([]byte(key))
 			})
-			c.mustParticipate(p, committing(1))
+			c.mustParticipate(p, commitMessage(1))
 		}
 		c.holdEverywhere(map[string]string{inSnapshot: "new", inLog: "new"})
 	})
 }
 
-func TestBase_HasTheTimeOfAWriteBesideAPendingBatch(t *testing.T) {
+func TestBase_TimeCoversWritesMadeDuringAPreparedTransaction(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
-		c.mustParticipate(1, setting(1, c.nthKey(1, 0), 0, 1, 2))
+		c.mustParticipate(1, prepareSet(1, c.nthKey(1, 0), 0, 1, 2))
 		prepared := c.leader(1).Now()
 		suite.Eventually(t, "the clock advances", func() bool { return c.leader(1).Now() > prepared+10 })
 		c.put(c.nthKey(1, 1), "later")
@@ -129,7 +129,7 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 		c := startParticipants(t)
 		key := c.nthKey(1, 0)
 		filler := c.nthKey(1, 1)
-		c.mustParticipate(1, setting(1, key, 0, 1))
+		c.mustParticipate(1, prepareSet(1, key, 0, 1))
 		for _, disk := range c.disks {
 			disk.SetLimit(1)
 		}
@@ -143,11 +143,11 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 		for _, n := range c.nodes {
 			n.set.Limiter.SetMemoryLimit(1)
 		}
-		if err := participate(c.leader(1), 1, setting(2, filler, 0, 1)); err == nil {
+		if err := participate(c.leader(1), 1, prepareSet(2, filler, 0, 1)); err == nil {
 			t.Error("Prepare succeeded on full disks, want an error")
 		}
 		c.mustParticipate(1, &txn.Fence{Epoch: 1})
-		c.mustParticipate(1, committing(1))
+		c.mustParticipate(1, commitMessage(1))
 		if got := c.get(key); got != "new" {
 			t.Errorf("get(%q) = %q, want %q", key, got, "new")
 		}
@@ -159,23 +159,23 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 
 // RecoverLastCopy must resolve prepared transactions. It commits a transaction that is committed on
 // any participant or prepared on all of them, and discards the others.
-func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
+func TestParticipant_LastCopyResolvesPreparedTransactions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
 		n := c.nodes[1]
-		ahead := setting(1, "k", n.Now()+2*monoclock.Tolerance)
+		ahead := prepareSet(1, "k", n.Now()+2*monoclock.Tolerance)
 		if err := participate(n, 1, ahead); !errors.Is(err, partition.ErrClockBehind) {
 			t.Errorf("Prepare with a future timestamp returned %v, want ErrClockBehind", err)
 		}
 		one := c.nthKey(1, 0)
 		two := c.nthKey(2, 0)
 		three := c.nthKey(3, 0)
-		c.mustParticipate(1, setting(1, one, 0, 1, 2))
-		c.mustParticipate(2, setting(1, two, 0, 1, 2))
-		c.mustParticipate(1, committing(1))
-		c.mustParticipate(1, setting(2, c.nthKey(1, 1), 0, 1, 2)) // never prepared on partition 2
-		c.mustParticipate(3, setting(3, three, 0, 3))
+		c.mustParticipate(1, prepareSet(1, one, 0, 1, 2))
+		c.mustParticipate(2, prepareSet(1, two, 0, 1, 2))
+		c.mustParticipate(1, commitMessage(1))
+		c.mustParticipate(1, prepareSet(2, c.nthKey(1, 1), 0, 1, 2)) // never prepared on partition 2
+		c.mustParticipate(3, prepareSet(3, three, 0, 3))
 		suite.Eventually(t, "the node has applied all transactions", func() bool {
 			return n.set.Partitions()[1].High().Counter == 2 && n.set.Partitions()[2].Locks() != nil && n.set.Partitions()[3].Locks() != nil
 		})
@@ -202,7 +202,7 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 	})
 }
 
-func TestSwapDatabases_InAClusterTakesEffectOnceAtAnyNode(t *testing.T) {
+func TestSwapDatabases_TakesEffectOnceWhenRetriedOnOtherNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
@@ -237,7 +237,7 @@ func TestParticipant_EvictionSkipsLockedKeys(t *testing.T) {
 		locked := c.nthKey(1, 0)
 		free := c.nthKey(1, 1)
 		cache.write(locked, fmt.Sprint("set ", locked, " old pxat ", c.nodes[0].Now()+3_600_000))
-		c.mustParticipate(1, setting(1, locked, 0, 1))
+		c.mustParticipate(1, prepareSet(1, locked, 0, 1))
 		n := c.leader(1)
 		suite.Eventually(t, "the leader holds the lock", func() bool { return n.set.Partitions()[1].Locks() != nil })
 		sources, _ := n.set.EvictionSources()

@@ -356,7 +356,7 @@ func TestPeers_KilledLeaderIsReplacedAndRejoins(t *testing.T) {
 	})
 }
 
-func TestPeers_FollowerNamesTheLeader(t *testing.T) {
+func TestPeers_FollowerRedirectsToTheLeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -400,7 +400,7 @@ func TestFlushAll_RemovesTheKeysOfAllNodes(t *testing.T) {
 	})
 }
 
-func TestPeers_WritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T) {
+func TestPeers_MetaGroupWritesSurvivePowerLossUnderEveryPolicy(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Never)

@@ -46,13 +46,13 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 		if published := files(t, disk, "snapshots", ".snap"); len(published) > 0 {
 			t.Errorf("snapshots %v were published while the log was hung, want none", published)
 		}
-		holds(t, disk.CrashClone(nil), wal.Always, "key=old\n")
+		checkRecovers(t, disk.CrashClone(nil), wal.Always, "key=old\n")
 		release()
 		if err := done(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		closeNode(t, n)
-		holds(t, disk, wal.Always, "key=new\n")
+		checkRecovers(t, disk, wal.Always, "key=new\n")
 	})
 }
 
@@ -71,7 +71,7 @@ func TestPositions_SweeperSkipsEntriesThatAreNotDurable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clock.pass(1e9)
+	clock.advance(1e9)
 	sweepAll(n)
 	if p.Table.Len() != 1 || n.set.Log.Safe(dependsOn(n, "key")) {
 		t.Errorf("Len() = %d and a read depends on position %d; want 1 entry and a dependency on the "+

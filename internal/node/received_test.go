@@ -26,14 +26,14 @@ import (
 )
 
 // A snapshotTransfer is a snapshot as a leader would send it to a follower.
-type sending struct {
+type snapshotTransfer struct {
 	header, file []byte
 	index        uint64
 }
 
 // newTransfer builds a snapshot for the replica of p on n. It contains the replica's own replicated
 // state, is sent in a later term, and has an index that is ahead entries past the replica's.
-func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) sending {
+func newTransfer(t *testing.T, n *Node, p *partition.Partition, ahead uint64) snapshotTransfer {
 	t.Helper()
 	var st raftgroup.Status
 	n.loop.DoAndWait(func() { st, _ = n.loop.Host().Status(partition.GroupID(p.Number)) })
@@ -70,10 +70,10 @@ func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) se
 	if err != nil {
 		t.Fatal(err)
 	}
-	return sending{header, b, info.Index}
+	return snapshotTransfer{header, b, info.Index}
 }
 
-func (s sending) to(ctx context.Context, n *Node) error {
+func (s snapshotTransfer) sendTo(ctx context.Context, n *Node) error {
 	return n.receiver.Receive(ctx, n.dir.Node, s.header, int64(len(s.file)), bytes.NewReader(s.file))
 }
 
@@ -100,7 +100,7 @@ func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 		c.settled(2)
 		for partition := range c.nodes[0].set.Present() {
 			n, p, hook := c.follower(partition)
-			all := []sending{makeSending(t, n, p, 100), makeSending(t, n, p, 200)}
+			all := []snapshotTransfer{newTransfer(t, n, p, 100), newTransfer(t, n, p, 200)}
 			var published atomic.Int32
 			both := make(chan struct{})
 			hook.set(func(op vfs.Op) error {
@@ -119,7 +119,7 @@ func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 			var arrivals sync.WaitGroup
 			errs := make([]error, len(all))
 			for i, s := range all {
-				arrivals.Go(func() { errs[i] = s.to(t.Context(), n) })
+				arrivals.Go(func() { errs[i] = s.sendTo(t.Context(), n) })
 			}
 			arrivals.Wait()
 			hook.clear()
@@ -139,13 +139,13 @@ func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 
 // Once a replica has accepted a snapshot, it can no longer reject it. It must therefore retry if it
 // temporarily cannot open the file.
-func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhile(t *testing.T) {
+func TestReceivedSnapshot_IsInstalledDespiteATemporaryEMFILE(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
 		n, p, hook := c.follower(0)
-		s := makeSending(t, n, p, 100)
+		s := newTransfer(t, n, p, 100)
 		var opens atomic.Int32
 		hook.set(func(op vfs.Op) error {
 			switch {
@@ -158,7 +158,7 @@ func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhil
 			return nil
 		})
 		defer hook.clear()
-		if err := s.to(t.Context(), n); err != nil {
+		if err := s.sendTo(t.Context(), n); err != nil {
 			t.Fatal(err)
 		}
 		suite.Eventually(t, "the snapshot is installed", func() bool { return p.State().Index >= s.index })
@@ -169,23 +169,23 @@ func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhil
 }
 
 // A snapshot that has become obsolete by the time its transfer completes must be deleted.
-func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
+func TestReceivedSnapshot_RejectedSnapshotLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
 		n, p, hook := c.follower(0)
-		s := makeSending(t, n, p, 50)
-		newer := makeSending(t, n, p, 500)
+		s := newTransfer(t, n, p, 50)
+		newer := newTransfer(t, n, p, 500)
 		var once sync.Once
 		var between error
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync && strings.Contains(op.Name, snapshot.FileName(partition.GroupID(0), s.index)) {
-				once.Do(func() { between = newer.to(t.Context(), n) })
+				once.Do(func() { between = newer.sendTo(t.Context(), n) })
 			}
 			return nil
 		})
-		err := s.to(t.Context(), n)
+		err := s.sendTo(t.Context(), n)
 		hook.clear()
 		if between != nil || (err != nil && !strings.Contains(err.Error(), "no use")) {
 			t.Fatalf("receiving the newer snapshot returned %v and the older %v; want nil, and nil or a "+
@@ -208,8 +208,8 @@ func TestReceivedSnapshot_RedundantSnapshotIsNotAnError(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
 		n, p, _ := c.follower(0)
-		s := makeSending(t, n, p, 0)
-		if err := s.to(t.Context(), n); err != nil {
+		s := newTransfer(t, n, p, 0)
+		if err := s.sendTo(t.Context(), n); err != nil {
 			t.Errorf("receiving a redundant snapshot returned %v, want nil", err)
 		}
 		for _, path := range files(t, n.opts.FS, "snapshots", "") {
@@ -234,7 +234,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 			}
 			n, p, hook := c.follower(number)
 			group := partition.GroupID(number)
-			s := makeSending(t, n, p, 100)
+			s := newTransfer(t, n, p, 100)
 			var once sync.Once
 			hook.set(func(op vfs.Op) error {
 				if op.Kind != vfs.OpRename || !strings.Contains(op.Name, "snapshots/p0000"+string(rune('0'+group))) {
@@ -256,7 +256,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 				if _, err := n.files.Write(t.Context(), p); err != nil {
 					t.Fatal(err)
 				}
-			} else if err := s.to(t.Context(), n); err == nil {
+			} else if err := s.sendTo(t.Context(), n); err == nil {
 				t.Error("a snapshot for a removed replica was accepted")
 			}
 			suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == partition.ModeAbsent })
@@ -277,7 +277,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 
 // If a disk error interrupts the removal of a replica, the node must retry. Otherwise the partition
 // could not return to this node until the next restart.
-func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
+func TestReceivedSnapshot_DropIsRetriedAfterADiskError(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)

@@ -144,7 +144,7 @@ func (r *recovery) useSnapshot(ctx context.Context, group uint32) error {
 // useRemainingSnapshots calls useSnapshot for every replica that the node is going to retain.
 func (r *recovery) useRemainingSnapshots(ctx context.Context) error {
 	for _, g := range r.groups[1:] {
-		if status := r.describe().StatusOf(g); status == statusAbsent || status == statusDamaged {
+		if status := r.describe().StatusOf(g); status == statusAbsent || status == statusCorrupt {
 			continue
 		}
 		if err := r.useSnapshot(ctx, g.Group()); err != nil {

@@ -35,7 +35,7 @@ type recoveredNode struct {
 
 	// Corrupt reports whether a partition's replica is quarantined. If it is nil, no replica is
 	// quarantined.
-	Damaged func(group uint32) bool
+	Corrupt func(group uint32) bool
 	// Configuration returns the current configuration of a partition's replica.
 	Configuration func(group uint32) *raftgroup.Configuration
 }
@@ -47,7 +47,7 @@ func (n *recoveredNode) CheckGroups(groups []*datadir.GroupRecovery) error {
 	var errs []error
 	hasPeers := n.HadPeers && !n.Joined
 	for _, g := range groups[1:] {
-		if n.StatusOf(g) == statusDamaged {
+		if n.StatusOf(g) == statusCorrupt {
 			hasPeers = true
 			continue
 		}
@@ -101,13 +101,13 @@ const (
 
 	// statusCorrupt is a corrupt replica that has been quarantined. It is not modified until its
 	// peers replace it.
-	statusDamaged
+	statusCorrupt
 )
 
 // StatusOf returns the state of a partition after recovery.
 func (n *recoveredNode) StatusOf(g *datadir.GroupRecovery) replicaStatus {
-	if n.Damaged != nil && n.Damaged(g.Group()) {
-		return statusDamaged
+	if n.Corrupt != nil && n.Corrupt(g.Group()) {
+		return statusCorrupt
 	}
 	if _, raft := g.Raft(); raft {
 		return statusRaft

@@ -17,7 +17,7 @@ func (r *recovery) describe() *recoveredNode {
 		HadPeers:      r.dir.HadPeers(),
 		View:          r.meta.View(),
 		Founding:      r.dir.Partitions,
-		Damaged:       r.lost.IsDamaged,
+		Corrupt:       r.lost.IsCorrupt,
 		Configuration: r.configuration,
 	}
 }
@@ -79,16 +79,16 @@ func (r *recovery) setUpPartition(g *datadir.GroupRecovery, status replicaStatus
 // further explanation.
 func (r *recovery) quarantine(group int, why error) error {
 	g := r.groups[group]
-	if r.remover == nil || !r.dir.HadPeers() || g.Damage == nil {
+	if r.remover == nil || !r.dir.HadPeers() || g.Corruption == nil {
 		return why
 	}
-	hard, only := g.Damage.Lost()
+	hard, only := g.Corruption.OnlySnapshotLost()
 	if !only {
 		// Records are missing from the log, and they may include votes in other groups.
 		return why
 	}
-	if refusal := r.remover.Quarantine(g.Group(), hard, why, r.loaded[group].Problems); refusal != "" {
-		return fmt.Errorf("%w; %s", why, refusal)
+	if obstacle := r.remover.Quarantine(g.Group(), hard, why, r.loaded[group].Problems); obstacle != "" {
+		return fmt.Errorf("%w; %s", why, obstacle)
 	}
 	g.Reset()
 	return nil

@@ -23,7 +23,7 @@ import (
 
 // writeRDB writes a Redis RDB file with n keys of several types, a quarter of them expired, and
 // returns its path.
-func snapshotOfRedis(t *testing.T, n int) string {
+func writeRDB(t *testing.T, n int) string {
 	var b bytes.Buffer
 	w := rdb.NewWriter(&b)
 	for i := range n {
@@ -52,17 +52,17 @@ func snapshotOfRedis(t *testing.T, n int) string {
 	return path
 }
 
-func opening(file string) func(context.Context) (importer.Source, error) {
+func importOpener(file string) func(context.Context) (importer.Source, error) {
 	return func(context.Context) (importer.Source, error) {
 		f, err := vfs.OS().Open(file)
 		return importer.Source{File: f}, err
 	}
 }
 
-func importing(disk vfs.FS, file string) Options {
+func importOptions(disk vfs.FS, file string) Options {
 	o := smallOptions(disk, wal.Always)
 	o.Import = file
-	o.OpenImport = opening(file)
+	o.OpenImport = importOpener(file)
 	o.RedisFiles = []string{"dump.rdb 1234"}
 	return o
 }
@@ -84,7 +84,7 @@ func load(t *testing.T, o Options) (got string, err error) {
 // succeed.
 func TestImport_InterruptedImportIsNeverMistakenForComplete(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		file := snapshotOfRedis(t, 200)
+		file := writeRDB(t, 200)
 		rng := mathrand.New(mathrand.NewSource(newRand(t).Int64()))
 		mem := vfs.NewMem()
 		var crashes []*vfs.Mem
@@ -94,12 +94,12 @@ func TestImport_InterruptedImportIsNeverMistakenForComplete(t *testing.T) {
 			}
 			return nil
 		})
-		o := importing(disk, file)
+		o := importOptions(disk, file)
 		want, err := load(t, o)
 		if err != nil || strings.Count(want, "key") != 150 {
 			t.Fatalf("import produced %d keys and error %v, want 150 keys and nil", strings.Count(want, "key"), err)
 		}
-		holds(t, mem, wal.Always, want)
+		checkRecovers(t, mem, wal.Always, want)
 		interrupted := 0
 		for i, disk := range crashes {
 			used, recorded, err := datadir.Peek(disk, o.Dir)
@@ -114,7 +114,7 @@ func TestImport_InterruptedImportIsNeverMistakenForComplete(t *testing.T) {
 					i, used, strings.Count(got, "key"))
 			case errors.Is(err, datadir.ErrImport):
 				interrupted++
-				if got, err = load(t, importing(disk, file)); got != want || err != nil {
+				if got, err = load(t, importOptions(disk, file)); got != want || err != nil {
 					t.Fatalf("crash %d: second import returned %v with %d keys, want nil and all keys",
 						i, err, strings.Count(got, "key"))
 				}
@@ -130,7 +130,7 @@ func TestImport_InterruptedImportIsNeverMistakenForComplete(t *testing.T) {
 }
 
 func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
-	file := snapshotOfRedis(t, 50)
+	file := writeRDB(t, 50)
 	disk := vfs.NewMem()
 	complete, err := os.ReadFile(file)
 	if err != nil {
@@ -141,33 +141,33 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 		if err := os.WriteFile(cut, complete[:n], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := load(t, importing(disk, cut)); err == nil || !strings.Contains(err.Error(), "cut.rdb") {
+		if _, err := load(t, importOptions(disk, cut)); err == nil || !strings.Contains(err.Error(), "cut.rdb") {
 			t.Errorf("importing %d of %d bytes returned %v, want an error that names the file", n, len(complete), err)
 		}
 	}
 	// The failed imports must have left nothing behind.
-	want, err := load(t, importing(disk, file))
+	want, err := load(t, importOptions(disk, file))
 	if err != nil || want == "" {
 		t.Fatal(err)
 	}
-	if _, err := load(t, importing(disk, file)); !errors.Is(err, datadir.ErrNotNew) {
+	if _, err := load(t, importOptions(disk, file)); !errors.Is(err, datadir.ErrNotNew) {
 		t.Errorf("second import returned %v, want ErrNotNew", err)
 	}
-	holds(t, disk, wal.Always, want)
-	inMemory := importing(nil, file)
+	checkRecovers(t, disk, wal.Always, want)
+	inMemory := importOptions(nil, file)
 	inMemory.FS = nil
 	inMemory.Dir = ""
 	if got, err := load(t, inMemory); got != want || err != nil {
 		t.Errorf("in-memory import = %q, %v; want %q, nil", got, err, want)
 	}
-	small := importing(vfs.NewMem(), file)
+	small := importOptions(vfs.NewMem(), file)
 	small.MemoryLimit = 1
 	if _, err := load(t, small); err == nil || !strings.Contains(err.Error(), "memory-limit") {
 		t.Errorf("import above the memory limit returned %v, want an error that mentions memory-limit", err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	n, err := Open(importing(vfs.NewMem(), file))
+	n, err := Open(importOptions(vfs.NewMem(), file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,11 +179,11 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 
 // An import must not mark the node as having had peers. The partition numbers that only splits
 // create stay unused.
-func TestImport_LeavesANodeAlone(t *testing.T) {
+func TestImport_DoesNotMarkTheNodeAsHavingPeers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o := peerOptions(t, vfs.NewMem(), wal.Always)
-		o.Import = snapshotOfRedis(t, 50)
-		o.OpenImport = opening(o.Import)
+		o.Import = writeRDB(t, 50)
+		o.OpenImport = importOpener(o.Import)
 		for _, o.Import = range []string{o.Import, ""} {
 			n, err := Open(o)
 			if err != nil {
@@ -201,8 +201,8 @@ func TestImport_LeavesANodeAlone(t *testing.T) {
 	})
 }
 
-func TestImport_RefusesAValueThatARestoreWouldRefuse(t *testing.T) {
-	o := importing(vfs.NewMem(), snapshotOfRedis(t, 20))
+func TestImport_RejectsValuesAboveMaxValueBytes(t *testing.T) {
+	o := importOptions(vfs.NewMem(), writeRDB(t, 20))
 	o.MaxValueBytes = int64(len("value 9"))
 	if _, err := load(t, o); err == nil || !strings.Contains(err.Error(), "max-value-bytes") {
 		t.Errorf("import of oversized values returned %v, want an error that mentions max-value-bytes", err)

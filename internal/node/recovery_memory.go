@@ -114,7 +114,7 @@ func (m *recoveryMemory) reserveValue(bytes int64) (release func(), err error) {
 // is able to use more memory than the running node did.
 func (m *recoveryMemory) isShort(bytes int64) bool {
 	headroom := m.budget.Headroom()
-	return m.budget.Room()+headroom/4-bytes < headroom/16
+	return m.budget.Available()+headroom/4-bytes < headroom/16
 }
 
 // reserve frees memory if the budget does not allow the given number of additional bytes. It

@@ -134,7 +134,7 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 
 // A small SETRANGE record can allocate a lot of memory. Recovery must then apply the records of
 // different partitions in log order, or it would hold the keys of both partitions at the same time.
-func TestRecovery_FollowsTheLogWhileSmallRecordsTakeMuchMemory(t *testing.T) {
+func TestRecovery_FollowsLogOrderWhenSmallRecordsAllocateMuchMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o := smallOptions(vfs.NewMem(), wal.Never)
 		o.Partitions = 2

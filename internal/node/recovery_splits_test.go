@@ -20,7 +20,7 @@ import (
 // A split moves keys from a parent partition to a new child. This test crashes a follower at
 // various stages of a split, and restarts it with a memory budget that is too small for a second
 // copy of the moved keys. In the case names, a partition is saved once it has a snapshot.
-func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
+func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 	// A quarter of the keys must add up to more than replayDrainBytes.
 	const keys = 6000
 	value := strings.Repeat("x", 6<<10)
@@ -28,12 +28,12 @@ func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 	crashes := map[string]func(c *testCluster, i int, want map[string]string){
 		"the child is not saved": func(c *testCluster, i int, _ map[string]string) {
 			c.failSnapshotsOf(1)
-			c.divided(0, c.reserveSplit(0))
+			c.awaitSplit(0, c.reserveSplit(0))
 			c.stop(i)
 		},
 		"only the child is saved": func(c *testCluster, i int, want map[string]string) {
 			c.failSnapshotsOf(0)
-			c.divided(0, c.reserveSplit(0))
+			c.awaitSplit(0, c.reserveSplit(0))
 			parent := c.nodes[i].set.Partitions()[0]
 			suite.Eventually(c.t, "the child is saved", func() bool { return !parent.Splits.LogNeeded() })
 			c.putMany(want, "key-", 10, "new")

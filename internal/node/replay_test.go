@@ -43,7 +43,7 @@ func reportedView() *meta.State {
 	return st
 }
 
-func TestReplay_DetectsALogThatLacksTheNodesState(t *testing.T) {
+func TestReplay_DetectsMissingReplicaState(t *testing.T) {
 	const lost = "the log has no record of its replica of the meta group"
 	for _, c := range []struct {
 		name    string
@@ -79,8 +79,8 @@ func TestReplay_DetectsALogThatLacksTheNodesState(t *testing.T) {
 		},
 		{"a snapshot of a later replica than the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
 			[]raftgroup.Replica{{ID: 5, Node: recoveredID, Role: raftgroup.Voter}}, "its snapshot contains replica 5", statusAbsent},
-		{"a node with a quarantined replica", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", statusDamaged},
-		{"a corrupt replica, and no meta group", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, nil, nil, nil, lost, statusDamaged},
+		{"a node with a quarantined replica", recoveredNode{Joined: true, Corrupt: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", statusCorrupt},
+		{"a corrupt replica, and no meta group", recoveredNode{Joined: true, Corrupt: func(uint32) bool { return true }}, nil, nil, nil, lost, statusCorrupt},
 		{"a snapshot of the removed replica", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
 			[]raftgroup.Replica{{ID: 3, Node: recoveredID, Role: raftgroup.Voter}}, "", statusAbsent},
 	} {
@@ -97,7 +97,7 @@ func TestReplay_DetectsALogThatLacksTheNodesState(t *testing.T) {
 	}
 }
 
-func TestReplay_RemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing.T) {
+func TestReplay_ResetsStateBeforeReplayingANewerReplica(t *testing.T) {
 	var events []string
 	g := datadir.RecoverGroup(&snapshot.Loaded{Group: 1}, 0, false)
 	g.Reset = func() { events = append(events, "void") }
@@ -145,15 +145,15 @@ func TestReplay_PartitionIsQuarantinedOnlyIfTheMetaGroupIsComplete(t *testing.T)
 	incomplete := func(number uint32) *datadir.GroupRecovery {
 		return datadir.RecoverGroup(&snapshot.Loaded{Group: number, MustReach: 1}, 0, false)
 	}
-	apart := func(int, error) error { return nil }
-	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, apart); err != nil {
+	quarantine := func(int, error) error { return nil }
+	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, quarantine); err != nil {
 		t.Errorf("finishRecovery() = %v, want nil because the partition can be quarantined", err)
 	}
-	if err := finishRecovery([]*datadir.GroupRecovery{incomplete(0), incomplete(1)}, apart); err == nil {
+	if err := finishRecovery([]*datadir.GroupRecovery{incomplete(0), incomplete(1)}, quarantine); err == nil {
 		t.Error("finishRecovery succeeded with an incomplete meta group, want an error")
 	}
-	refused := func(int, error) error { return errors.New("nobody else has it") }
-	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil ||
+	reject := func(int, error) error { return errors.New("nobody else has it") }
+	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, reject); err == nil ||
 		!strings.Contains(err.Error(), "nobody else has it") {
 		t.Errorf("finishRecovery() = %v, want the callback's error", err)
 	}

@@ -27,11 +27,11 @@ import (
 // therefore receive their batches of records at the same time. They also fall back to strict log
 // order whenever small records make the tables grow quickly, as SETRANGE can.
 type replayer struct {
-	groups  []*datadir.GroupRecovery // indexed by group number
-	workers []*replayWorker
-	passed  int // bytes of records dispatched since the last drainAll
-	wg      sync.WaitGroup
-	failed  atomic.Pointer[error]
+	groups     []*datadir.GroupRecovery // indexed by group number
+	workers    []*replayWorker
+	dispatched int // bytes of records dispatched since the last drainAll
+	wg         sync.WaitGroup
+	failed     atomic.Pointer[error]
 
 	memory   *store.Memory
 	numbered int64        // number of records added to batches so far
@@ -109,7 +109,7 @@ func (r *replayer) add(rec *wal.Record) error {
 		return nil
 	}
 	if len(r.joined) == 0 {
-		return r.pass(rec, nil)
+		return r.dispatch(rec, nil)
 	}
 	parts := append(r.joined, *rec)
 	r.joined = nil
@@ -118,7 +118,7 @@ func (r *replayer) add(rec *wal.Record) error {
 		members[i] = changelog.Member{Partition: int(parts[i].Group) - 1, Index: parts[i].Index}
 	}
 	for i := range parts {
-		if err := r.pass(&parts[i], members); err != nil {
+		if err := r.dispatch(&parts[i], members); err != nil {
 			return err
 		}
 	}
@@ -139,7 +139,7 @@ func (r *replayer) apply(rec *wal.Record, joined []changelog.Member, fetch func(
 // dispatch queues a record for the worker that handles its group. A large record is instead applied
 // directly from the log's buffer, once the workers have finished the earlier records, because
 // copying several large values per worker could use more memory than the data itself.
-func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
+func (r *replayer) dispatch(rec *wal.Record, joined []changelog.Member) error {
 	if err := r.err(); err != nil {
 		return err
 	}
@@ -160,8 +160,8 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 			return err
 		}
 	}
-	r.passed += len(rec.Payload)
-	if r.passed > replayDrainBytes {
+	r.dispatched += len(rec.Payload)
+	if r.dispatched > replayDrainBytes {
 		r.drainAll()
 	}
 	w := r.workers[int(rec.Group)%len(r.workers)]
@@ -220,8 +220,8 @@ func (r *replayer) addFork(rec *wal.Record) error {
 	f := r.forkOf(origin, q)
 	if f == nil { // the parent is corrupt, or a later record removes this replica
 		g.SetMissingParent(origin)
-		if g.Damage == nil {
-			g.Damage = raftgroup.NewDamage(rec.Group, origin.Index, origin.Index)
+		if g.Corruption == nil {
+			g.Corruption = raftgroup.NewCorruptionCheck(rec.Group, origin.Index, origin.Index)
 		}
 		return g.Add(rec)
 	}
@@ -275,7 +275,7 @@ func (r *replayer) drainAll() {
 	for _, w := range r.workers {
 		w.pending.Wait()
 	}
-	r.passed = 0
+	r.dispatched = 0
 	r.dropUnusedForks()
 }
 
@@ -325,7 +325,7 @@ func (r *replayer) run(w *replayWorker) {
 				break
 			}
 			r.advance(w, b.recs[i].number)
-			if r.memory.Taken() > unorderedUpTo || budget.Room() < 0 {
+			if r.memory.Taken() > unorderedUpTo || budget.Available() < 0 {
 				r.awaitTurn(b.recs[i].number)
 			}
 			if err := r.apply(&b.recs[i].Record, b.recs[i].joined, nil); err != nil {

@@ -27,11 +27,11 @@ const smallDisk = 12 * 32 << 10
 // temporarily.
 func TestReservedSpace_LogThatFillsItsDiskIsTruncatedAutomatically(t *testing.T) {
 	for _, policy := range policies {
-		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillByItself(t, policy) }) })
+		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testAutomaticTruncation(t, policy) }) })
 	}
 }
 
-func fillByItself(t *testing.T, policy wal.SyncPolicy) {
+func testAutomaticTruncation(t *testing.T, policy wal.SyncPolicy) {
 	disk := vfs.NewMem()
 	disk.SetLimit(smallDisk)
 	o := smallOptions(disk, policy)
@@ -41,17 +41,17 @@ func fillByItself(t *testing.T, policy wal.SyncPolicy) {
 	// This key's partition stays idle, and must not prevent log truncation.
 	mustPut(t, n, "idle", "written once")
 	model["idle"] = "written once"
-	refused := 0
+	rejected := 0
 	for i := range suite.Size(1200, 3000) {
 		m := put(n, fmt.Sprintf("key-%d", i%20), strings.Repeat(string(rune('a'+i%26)), 1000), command.PutOp{})
 		deadline := time.Now().Add(10 * time.Minute) // simulated time
 		err := write(t, n, m)
 		for ; errors.Is(err, wal.ErrNoSpace) && time.Now().Before(deadline); err = write(t, n, m) {
-			refused++
+			rejected++
 			time.Sleep(100 * time.Millisecond)
 		}
 		if err != nil {
-			t.Fatalf("write %d failed (%d rejections so far): %v", i, refused, err)
+			t.Fatalf("write %d failed (%d rejections so far): %v", i, rejected, err)
 		}
 		m.model(model)
 	}
@@ -59,13 +59,13 @@ func fillByItself(t *testing.T, policy wal.SyncPolicy) {
 		t.Error("test setup: the disk is so large that no snapshot was needed")
 	}
 	closeNode(t, n)
-	holds(t, disk, policy, canonical(model))
+	checkRecovers(t, disk, policy, canonical(model))
 }
 
 // This test fills the log up to its reserve while snapshots cannot be written. One partition in the
 // log is idle. It then frees only enough space for snapshots, which must let the node truncate its
 // log and accept writes again.
-func TestReservedSpace_FullLogIsShortenedOnceThereIsRoomForSnapshots(t *testing.T) {
+func TestReservedSpace_FullLogIsTruncatedOnceSnapshotsFit(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillThenSnapshot(t, policy) }) })
 	}
@@ -113,12 +113,12 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 		t.Errorf("writes still fail ten minutes after space was freed for snapshots: %v", err)
 	}
 	closeNode(t, n)
-	holds(t, disk, policy, canonical(model))
+	checkRecovers(t, disk, policy, canonical(model))
 }
 
 // Like a standalone node, the nodes of a cluster must truncate their logs automatically when their
 // disks fill up.
-func TestReservedSpace_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
+func TestReservedSpace_FullLogsAreTruncatedInACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)

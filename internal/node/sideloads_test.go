@@ -101,7 +101,7 @@ func listsOn(t *testing.T, disk vfs.FS) string {
 	return lists(n)
 }
 
-func refuseSideloaded(op vfs.Op) error {
+func failSideloadWrites(op vfs.Op) error {
 	if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "sideloaded") {
 		return syscall.EIO
 	}
@@ -111,15 +111,15 @@ func refuseSideloaded(op vfs.Op) error {
 // This test moves lists between partitions while it snapshots individual partitions and truncates
 // the log. During some phases, sideload files cannot be written. Recovery from a power failure at
 // any point must produce a valid state.
-func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
+func TestSideload_ValuesSurvivePowerLoss(t *testing.T) {
 	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	mem := vfs.NewMem()
 	c := &crasher{mem: mem, rng: mathrand.New(mathrand.NewSource(int64(seed))), every: 12}
-	var refusing atomic.Bool
+	var failing atomic.Bool
 	o := smallOptions(vfs.Inject(mem, func(op vfs.Op) error {
-		if c.hook(op); refusing.Load() {
-			return refuseSideloaded(op)
+		if c.hook(op); failing.Load() {
+			return failSideloadWrites(op)
 		}
 		return nil
 	}), wal.Always)
@@ -132,7 +132,7 @@ func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 		c.safe = step
 		c.submitted = step + 1
 		c.mu.Unlock()
-		refusing.Store(step%40 >= 20)
+		failing.Store(step%40 >= 20)
 		var err error
 		switch p := rng.IntN(4); rng.IntN(4) {
 		case 0:
@@ -144,7 +144,7 @@ func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 		default:
 			err = moveList(t, n, p, (p+1+rng.IntN(3))%4, rng.IntN(4) > 0)
 		}
-		if err != nil && !(refusing.Load() && errors.Is(err, syscall.EIO)) {
+		if err != nil && !(failing.Load() && errors.Is(err, syscall.EIO)) {
 			t.Fatal(err)
 		}
 		states = append(states, lists(n))
@@ -176,21 +176,21 @@ func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 	}
 	snapshotNow(t, n)
 
-	damaged := disk.CrashClone(nil)
+	bad := disk.CrashClone(nil)
 	// Corrupt the newest snapshot of partition 1.
-	damage(t, damaged, slices.Max(files(t, damaged, "snapshots", ".snap")))
-	if got := listsOn(t, damaged.CrashClone(nil)); got != lists(n) {
+	corruptFile(t, bad, slices.Max(files(t, bad, "snapshots", ".snap")))
+	if got := listsOn(t, bad.CrashClone(nil)); got != lists(n) {
 		t.Errorf("lists recovered from the older snapshot = %q, want %q", got, lists(n))
 	}
-	file := files(t, damaged, "sideloaded", ".snap")[0]
-	damage(t, damaged, file)
-	if err := refused(t, damaged); !strings.Contains(err.Error(), file) {
+	file := files(t, bad, "sideloaded", ".snap")[0]
+	corruptFile(t, bad, file)
+	if err := startupError(t, bad); !strings.Contains(err.Error(), file) {
 		t.Errorf("startup returned %v, want an error that names %s", err, file)
 	}
-	if report, err := datadir.Repair(damaged, "data", datadir.Options{Apply: true}); err != nil || report.Verdict != datadir.Damaged {
+	if report, err := datadir.Repair(bad, "data", datadir.Options{Apply: true}); err != nil || report.Verdict != datadir.Damaged {
 		t.Fatalf("Repair returned error %v and report %+v, want nil and a report of corruption", err, report)
 	}
-	listsOn(t, damaged)
+	listsOn(t, bad)
 
 	growList(t, n, 1, 2)
 	snapshotNow(t, n)

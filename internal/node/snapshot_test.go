@@ -207,7 +207,7 @@ func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
 	})
 }
 
-func TestCancelSnapshot_EndsTheRoundAndLosesNothing(t *testing.T) {
+func TestCancelSnapshot_AbortsTheRoundAndLosesNothing(t *testing.T) {
 	disk := vfs.NewMem()
 	o := smallOptions(disk, wal.Always)
 	o.SnapshotRate = 1 // a round takes hours
@@ -224,12 +224,12 @@ func TestCancelSnapshot_EndsTheRoundAndLosesNothing(t *testing.T) {
 	if !n.snapshots.Cancel() {
 		t.Fatal("Cancel() = false with a snapshot running, want true")
 	}
-	if err := done(t.Context()); err != snapshots.ErrCancelled {
+	if err := done(t.Context()); err != snapshots.ErrCanceled {
 		t.Errorf("waiting for the canceled snapshot returned %v, want the cancellation error", err)
 	}
 	if status := n.snapshots.Status(); status.Running || status.Failed > 0 {
 		t.Errorf("Status() = %+v, want no running round and no failures", status)
 	}
 	closeNode(t, n)
-	holds(t, disk, wal.Always, canonical(model))
+	checkRecovers(t, disk, wal.Always, canonical(model))
 }

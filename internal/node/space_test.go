@@ -64,15 +64,15 @@ func (c *testCluster) emptyDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
 // acknowledged writes to want.
 func (c *testCluster) fillLogs(want map[string]string) {
 	c.t.Helper()
-	refused := map[int]bool{}
-	for i := 0; len(refused) < len(c.nodes[0].set.Present()); i++ {
+	rejected := map[int]bool{}
+	for i := 0; len(rejected) < len(c.nodes[0].set.Present()); i++ {
 		key := fmt.Sprint("fill-", i)
 		value := strings.Repeat("x", 1000)
 		switch err := c.tryPut(key, value); {
 		case err == nil:
 			want[key] = value
 		case errors.Is(err, wal.ErrNoSpace):
-			refused[c.partitionOf(key)] = true
+			rejected[c.partitionOf(key)] = true
 		default:
 			c.t.Fatalf("write %d on full disks returned %v, want nil or ErrNoSpace", i, err)
 		}
@@ -125,7 +125,7 @@ func (c *testCluster) read(key string, level wire.Consistency) (string, error) {
 
 // When all disks are full, writes must be rejected immediately while reads at all consistency
 // levels continue, even after a leader has died. Writes must succeed again once space is available.
-func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *testing.T) {
+func TestFullDisk_ClusterServesReadsAndRejectsWrites(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
 		bubble.Run(t, policy.String(), func(t *testing.T) {
@@ -189,7 +189,7 @@ func TestFullDisk_CompletelyFullLogDoesNotStopReads(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal("a group lost its leader in every attempt")
 		}
-		bubble.Run(t, "attempt", func(t *testing.T) { keptLeaders = readWithoutRoom(t) })
+		bubble.Run(t, "attempt", func(t *testing.T) { keptLeaders = readWithFullLog(t) })
 	}
 }
 
@@ -223,7 +223,7 @@ func (c *testCluster) emptyDisksWithoutLeader(ctx context.Context, emptied *atom
 
 // readWithFullLog runs one attempt of the test. It returns false if it had to free the disks early
 // to allow an election.
-func readWithoutRoom(t *testing.T) bool {
+func readWithFullLog(t *testing.T) bool {
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
 	want := map[string]string{}
@@ -338,15 +338,15 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 // The follower's Raft loop is blocked while the leader sends more entries than the follower's log
 // can hold. Only truncating the log can free space, and to do that the node must still be able to
 // append a few records of its own.
-func TestFullDisk_FollowerThatFillsUpInOneTurnRecovers(t *testing.T) {
+func TestFullDisk_FollowerThatFillsUpInOneIterationRecovers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		n, p, hook := c.follower(0)
 		release := make(chan struct{})
-		let := sync.OnceFunc(func() { close(release) })
-		t.Cleanup(let)
+		unblock := sync.OnceFunc(func() { close(release) })
+		t.Cleanup(unblock)
 		// Block snapshots, so that the log cannot be truncated.
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpCreate && strings.HasPrefix(op.Name, "data/snapshots") {
@@ -376,7 +376,7 @@ func TestFullDisk_FollowerThatFillsUpInOneTurnRecovers(t *testing.T) {
 		for range 1600 {
 			put()
 		}
-		let()
+		unblock()
 		c.holdEverywhere(want)
 	})
 }

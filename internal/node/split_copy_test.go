@@ -75,7 +75,7 @@ func (c *testCluster) restartAll() {
 	wg.Wait()
 }
 
-func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing.T) {
+func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -84,7 +84,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 		c.putMany(want, "before-", 60, "old")
 		c.failSnapshotsOf(c.nodes[0].set.Slots().Load().Len())
 		child := c.reserveSplit(0)
-		c.divided(0, child)
+		c.awaitSplit(0, child)
 		c.settled(3)
 		c.putMany(want, "before-", 30, "new")
 		for _, n := range c.nodes {
@@ -96,7 +96,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 		// ancestors.
 		c.failSnapshotsOf(child)
 		grandchild := c.reserveSplit(child)
-		c.divided(child, grandchild)
+		c.awaitSplit(child, grandchild)
 		c.putMany(want, "after-", 30, "new")
 
 		c.restartAll()
@@ -120,7 +120,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 // A message from the child's leader can reach a lagging node before the parent's split entry does.
 // The child then starts empty and needs a snapshot, which fits in memory only after the parent has
 // deleted the moved keys.
-func TestSplit_FullNodeTakesTheSnapshotOfAChildThatStartedEmpty(t *testing.T) {
+func TestSplit_FullNodeInstallsTheSnapshotOfAChildThatStartedEmpty(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -134,7 +134,7 @@ func TestSplit_FullNodeTakesTheSnapshotOfAChildThatStartedEmpty(t *testing.T) {
 		into := late.set.Slots().Load().Len()
 		c.startEmptyChild(late, into)
 		c.split(0, into)
-		c.divided(0, into)
+		c.awaitSplit(0, into)
 		c.holdEverywhere(want)
 	})
 }
@@ -192,7 +192,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 		for _, n := range c.nodes {
 			n.set.Limiter.Usage.SetLimit(0)
 		}
-		c.divided(0, into)
+		c.awaitSplit(0, into)
 		c.holdEverywhere(want)
 		for _, n := range c.nodes {
 			suite.Eventually(t, "no memory is reserved", func() bool { return n.splitter.ReservedBytes() == 0 })
@@ -294,7 +294,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 			t.Fatal("test setup: the moved keys were deleted too early")
 		}
 		close(mayDrop)
-		c.divided(0, into)
+		c.awaitSplit(0, into)
 		c.restartAll()
 		c.holdEverywhere(want)
 	})

@@ -44,7 +44,7 @@ func (c *testCluster) split(parent, into int) {
 
 // awaitSplit waits until the split is complete on every node: the new partition is running and the
 // parent has deleted the moved keys.
-func (c *testCluster) divided(parent, into int) {
+func (c *testCluster) awaitSplit(parent, into int) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the split is complete", func() bool {
 		for _, n := range c.nodes {
@@ -86,7 +86,7 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 		began := time.Now()
 		c.split(0, into)
-		c.divided(0, into)
+		c.awaitSplit(0, into)
 		t.Logf("the split took %v", time.Since(began))
 		time.Sleep(50 * time.Millisecond)
 		close(stop)
@@ -155,7 +155,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 			}
 			wg.Wait()
 			c.split(0, into)
-			c.divided(0, into)
+			c.awaitSplit(0, into)
 			for i := range 50 {
 				want[fmt.Sprint("after-", i)] = fmt.Sprint(i)
 				c.put(fmt.Sprint("after-", i), fmt.Sprint(i))
@@ -195,7 +195,7 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 			}
 			return r.Code == meta.OK
 		})
-		c.divided(1, into)
+		c.awaitSplit(1, into)
 		c.settled(3)
 		c.holdEverywhere(want)
 		for _, n := range c.nodes {
@@ -223,7 +223,7 @@ func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 		c.put("key", "value")
 		parent := c.partitionOf("key")
 		c.split(parent, into)
-		c.divided(parent, into)
+		c.awaitSplit(parent, into)
 		if err := c.nodes[0].Keyspace().Flush(t.Context(), database.All, nil); err != nil {
 			t.Error(err)
 		}
@@ -234,7 +234,7 @@ func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 }
 
 // A cluster that has lost all nodes but one can be recovered from that node, even after a split.
-func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) {
+func TestSplit_LastCopyRecoveryIncludesSplitPartitions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, complete := range []bool{true, false} {
@@ -249,7 +249,7 @@ func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) 
 			c.holdEverywhere(want)
 			c.split(0, into)
 			if complete {
-				c.divided(0, into)
+				c.awaitSplit(0, into)
 			}
 			c.stop(1)
 			report, err := RecoverLastCopy(t.Context(), c.opts[1], LastCopyPaths{From: []string{"data"}, To: "data-new"})
@@ -277,7 +277,7 @@ func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) 
 
 // A snapshot that is offered for a new replica reaches the disk before the log has a hard state for
 // that replica. The node must be able to restart after a power failure between the two.
-func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.T) {
+func TestSplit_NodeSurvivesPowerLossWhileInstallingAnOfferedSnapshot(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -318,8 +318,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		}
 
 		id := g.Configuration().ReplicaOn(n.dir.Node)
-		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, id, budget.Size()+1, offered); err != memory.ErrNoRoom {
-			t.Fatalf("ReceiveOffer of a snapshot larger than the memory budget = %v, want %v", err, memory.ErrNoRoom)
+		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, id, budget.Size()+1, offered); err != memory.ErrDoesNotFit {
+			t.Fatalf("ReceiveOffer of a snapshot larger than the memory budget = %v, want %v", err, memory.ErrDoesNotFit)
 		}
 
 		// Simulate a power failure after the replica has started, but before the log has recorded

@@ -16,7 +16,7 @@ import (
 
 // A leader whose disk hangs still sends heartbeats, so no follower would start an election. The
 // node must give up its leaderships itself, and take them back when the disk recovers.
-func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *testing.T) {
+func TestStalledDisk_NodeGivesUpItsLeadershipsUntilTheDiskRecovers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -30,8 +30,8 @@ func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *te
 		})
 		hook := c.hooks[slices.Index(c.nodes, stuck)]
 		release := make(chan struct{})
-		let := sync.OnceFunc(func() { close(release) })
-		t.Cleanup(let) // runs before the nodes are closed
+		unblock := sync.OnceFunc(func() { close(release) })
+		t.Cleanup(unblock) // runs before the nodes are closed
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") {
 				<-release
@@ -46,7 +46,7 @@ func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *te
 			t.Errorf("while the disk is stalled, get(k) = %q, want %q", got, "after")
 		}
 		hook.clear()
-		let()
+		unblock()
 		suite.Eventually(t, "the node leads again", func() bool { return leadsItsShare(stuck) })
 		if got := c.get("k"); got != "after" {
 			t.Errorf("after the disk recovered, get(k) = %q, want %q", got, "after")

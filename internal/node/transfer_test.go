@@ -19,12 +19,12 @@ import (
 )
 
 // transfer sends the node via an admin request to move the partition's leadership to the node to.
-func (c *testCluster) transfer(asked *Node, partition int, to *Node) (reply wire.AdminReply) {
+func (c *testCluster) transfer(via *Node, partition int, to *Node) (reply wire.AdminReply) {
 	c.t.Helper()
 	request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID.String(), Partition: &partition}
 	// A transfer fails while an election is in progress.
 	suite.Eventually(c.t, "the transfer succeeds", func() bool {
-		text, err := asked.Admin(c.t.Context(), request.Append(nil))
+		text, err := via.Admin(c.t.Context(), request.Append(nil))
 		if err != nil {
 			c.t.Log(err)
 			return false
@@ -71,16 +71,16 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 
 // staysAt transfers a partition's leadership to the node to, and reports whether it is still there
 // after the next check for preferred leaders.
-func (c *testCluster) staysAt(number int, asked, to *Node) bool {
+func (c *testCluster) staysAt(number int, via, to *Node) bool {
 	// A new cluster is still moving its leaders. A node that knows only the former leader would not
 	// perform the transfer.
 	suite.Eventually(c.t, "the requested node knows the leader", func() bool {
-		known, _ := asked.leaders.Get(partition.GroupID(number))
+		known, _ := via.leaders.Get(partition.GroupID(number))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
 		return !known.IsZero() && leader.set.Reader.Leads(leader.set.Partitions()[number])
 	})
 	led := to.set.Reader.Leads(to.set.Partitions()[number])
-	if reply := c.transfer(asked, number, to); !reply.Changed && !led {
+	if reply := c.transfer(via, number, to); !reply.Changed && !led {
 		return false
 	}
 	for range 40 {
@@ -94,7 +94,7 @@ func (c *testCluster) staysAt(number int, asked, to *Node) bool {
 
 // Nodes that shut down at the same time must not wait for each other to take over their
 // leaderships.
-func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
+func TestTransfer_SkipsNodesThatAreAlsoShuttingDown(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
@@ -125,18 +125,18 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 	})
 }
 
-func TestTransfer_ToANodeWithoutAReplicaIsNotWorthARetryAtAnyNode(t *testing.T) {
+func TestTransfer_ToANodeWithoutAReplicaIsNotRetryable(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 4, wal.Never)
 		c.settled(3)
-		refusals := 0
+		rejections := 0
 		for _, to := range c.nodes {
 			for _, asked := range c.nodes {
 				request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID.String(), Partition: new(0)}
 				_, err := asked.Admin(t.Context(), request.Append(nil))
 				if e, ok := errors.AsType[*wire.Error](err); ok && strings.Contains(e.Text, "no voting replica") {
-					refusals++
+					rejections++
 					if e.Status.Retry() == wire.RetrySafe {
 						t.Errorf("the transfer failed with %v: %s; want a status that clients do not retry",
 							e.Status, e.Text)
@@ -146,8 +146,8 @@ func TestTransfer_ToANodeWithoutAReplicaIsNotWorthARetryAtAnyNode(t *testing.T) 
 		}
 		// Expect one rejection from the leader itself, and at least one that was forwarded by
 		// another node.
-		if refusals < 2 {
-			t.Errorf("%d transfers were rejected, want at least 2", refusals)
+		if rejections < 2 {
+			t.Errorf("%d transfers were rejected, want at least 2", rejections)
 		}
 	})
 }

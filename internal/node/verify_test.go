@@ -87,7 +87,7 @@ func (c *testCluster) wantProblem(text string) {
 		if n == nil {
 			continue
 		}
-		health := status.Judge(n.status.ClusterStatus(c.t.Context()))
+		health := status.Evaluate(n.status.ClusterStatus(c.t.Context()))
 		if health.Passes() || !strings.Contains(health.Line(), text) {
 			c.t.Errorf("node %d reports %q, want a failure containing %q", i, health.Line(), text)
 		}
@@ -140,7 +140,7 @@ func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
 				c.settled(3)
 				st := c.nodes[0].status.ClusterStatus(t.Context())
 				c.wantAllEqual(st)
-				if health := status.Judge(st); !health.Passes() {
+				if health := status.Evaluate(st); !health.Passes() {
 					t.Errorf("after the repair, health = %q, want it to pass", health.Line())
 				}
 				c.holdEverywhere(map[string]string{"key": "right"})

@@ -23,7 +23,7 @@ import (
 
 // When the Raft loop has failed and the process is about to exit, pending and new requests must
 // fail immediately instead of hanging.
-func TestWorker_RequestsFailImmediatelyAfterTheWorkerHasEnded(t *testing.T) {
+func TestWorker_RequestsFailImmediatelyAfterTheLoopHasExited(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
@@ -51,9 +51,9 @@ func TestWorker_RequestsFailImmediatelyAfterTheWorkerHasEnded(t *testing.T) {
 		})
 		// Simulate a session that read the status before the failure.
 		p.Raft().SetStatus(&raftgroup.Status{Leads: true, Conf: raftgroup.Alone(n.dir.Node)})
-		answered := make(chan string)
+		done := make(chan string)
 		go func() {
-			defer close(answered)
+			defer close(done)
 			if _, err := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome()); !errors.Is(err, wal.ErrClosed) {
 				t.Errorf("Submit() = %v, want ErrClosed", err)
 			}
@@ -70,7 +70,7 @@ func TestWorker_RequestsFailImmediatelyAfterTheWorkerHasEnded(t *testing.T) {
 			}
 		}()
 		select {
-		case <-answered:
+		case <-done:
 		case <-time.After(30 * time.Second):
 			t.Fatal("a request is still waiting after 30 s")
 		}

@@ -35,7 +35,7 @@ func (k *Keyspace) StoreKeys(spec *command.Spec, args [][]byte) {
 	}
 	keys := spec.KeysOf(args)
 	for i := range keys.Len() {
-		key := &args[keys.Place(i)]
+		key := &args[keys.Position(i)]
 		if k.Database == 0 && database.Plain(*key) {
 			continue
 		}

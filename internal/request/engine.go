@@ -41,7 +41,7 @@ type Host interface {
 	// RunCommand executes a command that needs neither data nor a connection, such as PING or INFO,
 	// on behalf of a script or transaction. now is the time that TIME returns. For any other
 	// command, it returns false.
-	Answer(w *resp.Writer, caller *Caller, c Command, now time.Time) bool
+	RunCommand(w *resp.Writer, caller *Caller, c Command, now time.Time) bool
 	// FindScript looks in the rest of the cluster for the source of a script that is missing from
 	// this node's cache. It may block while it waits for other nodes. An error means that the node
 	// cannot currently determine whether the script exists. arrived is the request's Now.

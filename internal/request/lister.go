@@ -100,7 +100,7 @@ func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
 // database, has not expired, and has a key that the user may see.
 func (c *Caller) Sees(e *store.Entry) bool {
 	db, _ := database.Split(e.Key)
-	return db == c.Database && !command.Expired(e.ExpireAt, c.Now) && c.Rights().SeesKey(e.Key)
+	return db == c.Database && !command.Expired(e.ExpireAt, c.Now) && c.Permissions().SeesKey(e.Key)
 }
 
 // visit is the callback for KeySource.Walk. It applies the cheap filters to an entry, and copies
@@ -121,11 +121,11 @@ func (l *Lister) visit(e *store.Entry) {
 // step visits approximately limit entries, advances the cursor, and calls found for each key that
 // matches the pattern.
 func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
-	most := KeyStep
+	maxStep := KeyStep
 	if l.Remote || l.Args.Count > maxShortScanCount {
-		most = LongStep
+		maxStep = LongStep
 	}
-	*cursor = l.Source.Walk(&l.only, *cursor, min(limit, most), l.visit)
+	*cursor = l.Source.Walk(&l.only, *cursor, min(limit, maxStep), l.visit)
 	from := 0
 	for _, to := range l.ends {
 		if key := l.buf[from:to]; l.Args.Glob.Match(key) {
@@ -166,7 +166,7 @@ func (l *Lister) keys(w *resp.Writer, args [][]byte) error {
 	slots := l.Slots()
 	err := l.walk(0, l.list.Add, func(uint64) bool { return true })
 	if err == nil && (l.Remote || l.Slots() != slots) {
-		err = l.list.RemoveRepeats(l.Account)
+		err = l.list.RemoveDuplicates(l.Account)
 	}
 	if err == nil {
 		l.list.Write(w)
@@ -269,7 +269,7 @@ func (l *Lister) pageFits() bool {
 // gap in the table. It gives up after skipping about a million entries that belong to other
 // databases or that the user may not see.
 func (l *Lister) randomKey(w *resp.Writer) error {
-	const most, sample = 1 << 20, 16
+	const maxVisited, sample = 1 << 20, 16
 	var keys []string
 	found := func(key []byte) {
 		if !slices.Contains(keys, string(key)) { // the walk may wrap around and revisit keys
@@ -278,7 +278,7 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 	}
 	cursor, err := l.randomCursor()
 	for visited, ends := 0, 0; err == nil && len(keys) < sample && ends < 2; visited += sample {
-		if visited+l.only.Skipped >= most || (keys != nil && visited >= freePartitions*sample) {
+		if visited+l.only.Skipped >= maxVisited || (keys != nil && visited >= freePartitions*sample) {
 			break
 		}
 		err = l.step(&cursor, sample, found)

@@ -151,7 +151,7 @@ func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 // RemoveDuplicates removes duplicate keys from the list. A walk can visit a key twice after a split
 // or a leader change, which is acceptable for SCAN but not for KEYS. RemoveDuplicates fails if the
 // account cannot provide the memory needed for sorting.
-func (l *KeyList) RemoveRepeats(account resp.Account) error {
+func (l *KeyList) RemoveDuplicates(account resp.Account) error {
 	const sliceBytes = 24
 	if err := l.Charge(account, l.N*sliceBytes/2, 0); err != nil { // Charge doubles the amount
 		return err

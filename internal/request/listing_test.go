@@ -15,7 +15,7 @@ func TestKeyList_RemoveRepeatsLeavesEachKeyOnce(t *testing.T) {
 	for _, key := range []string{"b", "", "$1\r\nb\r\n", "b", "a", "", "b"} {
 		list.Add([]byte(key))
 	}
-	if err := list.RemoveRepeats(unlimitedAccount{}); err != nil {
+	if err := list.RemoveDuplicates(unlimitedAccount{}); err != nil {
 		t.Fatal(err)
 	}
 	var w resp.Writer

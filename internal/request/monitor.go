@@ -44,7 +44,7 @@ func (m *MonitorLines) Add(from string, c Command, limit int) {
 	shown := slices.Clone(c.Args)
 	keys := c.Spec.KeysOf(c.Args)
 	for i := range keys.Len() {
-		_, shown[keys.Place(i)] = database.Split(keys.At(i))
+		_, shown[keys.Position(i)] = database.Split(keys.At(i))
 	}
 	if c.Spec.IsScript() { // numkeys may have a database prefix; see Keyspace.StoreKeys
 		_, shown[2] = database.Split(shown[2])

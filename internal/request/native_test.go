@@ -21,7 +21,7 @@ func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
 	want := Options{
 		Native: true, DeclaresWrite: true, Timeout: 30 * time.Millisecond, WantsIndex: true,
 		Durability: wire.DurabilityAlways, LeaderAcks: true,
-		Repeatable: true, Session: command.Session{Seq: 7, Acked: 5, After: 6},
+		Retryable: true, Session: command.Session{Seq: 7, Acked: 5, After: 6},
 		InStream: true, NamesPredecessor: true, PredecessorPartition: 3,
 	}
 	if r.Options != want {
@@ -52,7 +52,7 @@ func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 
 // Routers from release 0.3.0 send these requests without the client's consistency level, so the
 // server must default to linearizable.
-func TestSetFrame_MakesProgramsAndRouterScansLinearizableUnlessTheyHaveALevel(t *testing.T) {
+func TestSetFrame_DefaultsScriptsAndRouterScansToLinearizable(t *testing.T) {
 	script := wire.Request{Op: wire.OpCommand}
 	scan := wire.Request{Op: wire.OpScan, OpFlags: wire.ScanKeysOnly | wire.ScanOneDatabase}
 	for _, frame := range []wire.Request{script, scan} {

@@ -46,10 +46,10 @@ type RecentPushes struct {
 type pushGeneration struct {
 	byHash   map[uint64]pushedKey
 	names    []byte // concatenated keys, so that a push does not need to allocate
-	mostKeys int    // peak size of byHash, since a map never frees its memory
+	peakKeys int    // peak size of byHash, since a map never frees its memory
 }
 
-func (g *pushGeneration) bytes() int { return g.mostKeys*pushedKeyBytes + cap(g.names) }
+func (g *pushGeneration) bytes() int { return g.peakKeys*pushedKeyBytes + cap(g.names) }
 
 // pushedKey summarizes the recent pushes to one key.
 type pushedKey struct {
@@ -168,7 +168,7 @@ func (p *RecentPushes) add(key []byte, push pushedKey) {
 	if !found {
 		k = p.older.byHash[hash]
 		delete(p.older.byHash, hash)
-		p.makeRoom()
+		p.prepareAdd()
 		k.from = int32(len(g.names))
 		g.names = append(g.names, key...)
 		k.to = int32(len(g.names))
@@ -178,12 +178,12 @@ func (p *RecentPushes) add(key []byte, push pushedKey) {
 	k.script = push.script
 	k.certain = k.certain || push.certain
 	g.byHash[hash] = k
-	g.mostKeys = max(g.mostKeys, len(g.byHash))
+	g.peakKeys = max(g.peakKeys, len(g.byHash))
 }
 
 // prepareAdd ensures that the newer generation can hold another key, rotating the generations if it
 // is full.
-func (p *RecentPushes) makeRoom() {
+func (p *RecentPushes) prepareAdd() {
 	g := &p.newer
 	if len(g.byHash) == maxPushedKeys || len(g.names) > maxPushedKeyBytes {
 		p.newer, p.older = p.older, p.newer

@@ -150,23 +150,23 @@ type Window struct {
 
 // Record updates the window for a reply of the given size. The influence of a large reply decays
 // with each subsequent reply.
-func (w *Window) Note(bytes int) {
+func (w *Window) Record(bytes int) {
 	w.Largest = max(bytes, w.Largest-w.Largest/64)
 	w.Widen()
 }
 
 // Widen allows one more pending request.
 func (w *Window) Widen() {
-	const most = 1 << 16
-	w.Allowed = min(w.Allowed+1, most)
+	const maxAllowed = 1 << 16
+	w.Allowed = min(w.Allowed+1, maxAllowed)
 }
 
 // Size returns the number of requests that may be pending. The result does not exceed limit, and is
 // small enough that the expected replies fit in budget bytes.
-func (w *Window) Size(most int, budget int64) int {
-	most = min(most, w.Allowed)
+func (w *Window) Size(limit int, budget int64) int {
+	limit = min(limit, w.Allowed)
 	if w.Largest > 0 {
-		most = int(max(1, min(int64(most), budget/int64(w.Largest))))
+		limit = int(max(1, min(int64(limit), budget/int64(w.Largest))))
 	}
-	return most
+	return limit
 }

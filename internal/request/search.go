@@ -52,7 +52,7 @@ func (r *Request) AuthorizeIndex(prefixes []string) error {
 		use |= auth.UseWrite
 	}
 	for _, prefix := range prefixes {
-		if !r.Rights().MayRunOnPrefix(cmd.Spec, cmd.Args, r.Database, []byte(prefix), use) {
+		if !r.Permissions().MayRunOnPrefix(cmd.Spec, cmd.Args, r.Database, []byte(prefix), use) {
 			return r.User.DenyKey(cmd.Spec.Name, database.AppendKey(nil, r.Database, []byte(prefix+"*")))
 		}
 	}
@@ -72,5 +72,5 @@ func (r *Request) WrapSearch(address string) [][]byte {
 	if r.FirstSpec().Tag == command.TagFTCursor {
 		args = append(args, resp.Args(CursorReadID, rand.Text())...)
 	}
-	return WrapRights(r.Rights(), address, args)
+	return WrapPermissions(r.Permissions(), address, args)
 }

@@ -19,28 +19,28 @@ const CrossPartitionTTL = time.Minute
 // methods are safe for concurrent use.
 type CrossPartitionScripts struct {
 	// latestExpiry is the expiration time of the newest entry, in Unix seconds.
-	latestEnd atomic.Int64
+	latestExpiry atomic.Int64
 	// Each entry packs a script's checksum into its high 32 bits and its expiration time, in Unix
 	// seconds, into its low 32 bits.
-	places [512]atomic.Uint64
+	entries [512]atomic.Uint64
 }
 
 // Add caches a script for CrossPartitionTTL. The name is the script's source, its digest, or a
 // function name.
 func (c *CrossPartitionScripts) Add(name []byte, nowMs int64) {
 	sum := crc32.ChecksumIEEE(name)
-	end := (nowMs + CrossPartitionTTL.Milliseconds()) / 1000
-	c.places[int(sum%uint32(len(c.places)))].Store(uint64(sum)<<32 | uint64(uint32(end)))
-	c.latestEnd.Store(end)
+	expiry := (nowMs + CrossPartitionTTL.Milliseconds()) / 1000
+	c.entries[int(sum%uint32(len(c.entries)))].Store(uint64(sum)<<32 | uint64(uint32(expiry)))
+	c.latestExpiry.Store(expiry)
 }
 
 // Has reports whether the script is in the cache and has not expired.
 func (c *CrossPartitionScripts) Has(name []byte, nowMs int64) bool {
 	now := nowMs / 1000
-	if now >= c.latestEnd.Load() {
+	if now >= c.latestExpiry.Load() {
 		return false
 	}
 	sum := crc32.ChecksumIEEE(name)
-	place := c.places[int(sum%uint32(len(c.places)))].Load()
-	return uint32(place>>32) == sum && uint32(now) < uint32(place)
+	entry := c.entries[int(sum%uint32(len(c.entries)))].Load()
+	return uint32(entry>>32) == sum && uint32(now) < uint32(entry)
 }

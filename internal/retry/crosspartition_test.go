@@ -2,7 +2,7 @@ package retry
 
 import "testing"
 
-func TestCrossPartitionScripts_RemembersEachScriptForAMinute(t *testing.T) {
+func TestCrossPartitionScripts_EntriesExpireAfterAMinute(t *testing.T) {
 	const start = 1_800_000_000_000
 	var c CrossPartitionScripts
 	c.Add([]byte("early"), start)

@@ -41,7 +41,7 @@ type Request struct {
 // Idempotent reports whether the request is safe to retry even if it may already have been
 // executed. That is true for reads, and for writes whose session prevents them from taking effect
 // twice.
-func (r Request) Repeatable() bool { return !r.Writes || r.Numbered }
+func (r Request) Idempotent() bool { return !r.Writes || r.Numbered }
 
 // Decides reports whether status s is the result of executing a write. Every other status explains
 // why the server has no result to return.

@@ -8,7 +8,7 @@ type Health uint8
 const (
 	Down   Health = iota // the client is not connected to the node
 	Silent               // replies are outstanding, and nothing has arrived for a while
-	Well
+	Healthy
 )
 
 // Partition is the client's view of the leader and replicas of one partition. N is the client's
@@ -52,7 +52,7 @@ func (p *Partition[N]) KeepNewer(old *Partition[N], named func(*N) bool, health 
 		return
 	}
 	redirectedSince := p.term == old.term && old.moved
-	if p.term < old.term || (redirectedSince && health(leader) == Well) {
+	if p.term < old.term || (redirectedSince && health(leader) == Healthy) {
 		p.leader.Store(leader)
 		p.term = old.term
 		p.moved = old.moved
@@ -104,17 +104,17 @@ func (p *Partition[N]) pick(relaxed bool, rotation *uint32, random func() uint64
 // Replica returns a healthy replica, preferably one in the client's zone, or nil if no replica is
 // healthy.
 func (p *Partition[N]) Replica(random uint64, health func(*N) Health) *N {
-	if n := anyWell(p.near, random, health); n != nil {
+	if n := anyHealthy(p.near, random, health); n != nil {
 		return n
 	}
-	return anyWell(p.replicas, random, health)
+	return anyHealthy(p.replicas, random, health)
 }
 
 // anyHealthy returns a randomly chosen healthy node, or nil if no node is healthy.
-func anyWell[N any](nodes []*N, random uint64, health func(*N) Health) *N {
+func anyHealthy[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 	at := int(below(random, uint64(len(nodes))))
 	for i := range nodes {
-		if n := nodes[(at+i)%len(nodes)]; n != nil && health(n) == Well {
+		if n := nodes[(at+i)%len(nodes)]; n != nil && health(n) == Healthy {
 			return n
 		}
 	}
@@ -124,10 +124,10 @@ func anyWell[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 // Any picks a node for a request that every node can execute. It prefers healthy nodes but falls
 // back to unhealthy ones. Nil elements of nodes are skipped.
 func Any[N any](nodes []*N, random uint64, health func(*N) Health) *N {
-	if n := anyWell(nodes, random, health); n != nil {
+	if n := anyHealthy(nodes, random, health); n != nil {
 		return n
 	}
-	return anyWell(nodes, random, func(*N) Health { return Well }) // ignore health
+	return anyHealthy(nodes, random, func(*N) Health { return Healthy }) // ignore health
 }
 
 // Redirect records that the node from rejected a request and named another node as the leader. If

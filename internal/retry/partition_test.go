@@ -16,7 +16,7 @@ type peer struct {
 	named  bool
 }
 
-func (p *peer) how() Health { return p.health }
+func (p *peer) getHealth() Health { return p.health }
 
 func (p *peer) isNamed() bool { return p.named }
 
@@ -28,7 +28,7 @@ func (p *peer) String() string {
 }
 
 func peers() (a, b, c *peer) {
-	return &peer{"a", Well, true}, &peer{"b", Well, true}, &peer{"c", Well, true}
+	return &peer{"a", Healthy, true}, &peer{"b", Healthy, true}, &peer{"c", Healthy, true}
 }
 
 // random returns a fake random source that yields the given numbers in order.
@@ -40,7 +40,7 @@ func random(numbers ...uint64) func() uint64 {
 	}
 }
 
-func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
+func TestPick_ChoosesByRoleHealthAndZone(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		a, b, c Health
@@ -49,15 +49,15 @@ func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 		near    string
 		want    []string // every acceptable result
 	}{
-		{"leader", Well, Well, Well, "b", false, "", []string{"b"}},
-		{"leader even if it is silent", Well, Silent, Well, "b", false, "", []string{"b"}},
-		{"leader even if it is down", Well, Down, Well, "b", false, "", []string{"b"}},
+		{"leader", Healthy, Healthy, Healthy, "b", false, "", []string{"b"}},
+		{"leader even if it is silent", Healthy, Silent, Healthy, "b", false, "", []string{"b"}},
+		{"leader even if it is down", Healthy, Down, Healthy, "b", false, "", []string{"b"}},
 		{"connected replica if there is no leader", Down, Silent, Down, "", false, "", []string{"b"}},
 		{"nobody", Down, Down, Down, "", false, "", []string{"nobody"}},
-		{"relaxed read uses any replica", Well, Well, Well, "b", true, "", []string{"a", "b", "c"}},
-		{"relaxed read uses a healthy replica", Silent, Down, Well, "b", true, "", []string{"c"}},
-		{"relaxed read prefers a near replica", Well, Well, Well, "b", true, "a", []string{"a"}},
-		{"relaxed read skips an unhealthy near replica", Silent, Well, Well, "b", true, "a", []string{"b", "c"}},
+		{"relaxed read uses any replica", Healthy, Healthy, Healthy, "b", true, "", []string{"a", "b", "c"}},
+		{"relaxed read uses a healthy replica", Silent, Down, Healthy, "b", true, "", []string{"c"}},
+		{"relaxed read prefers a near replica", Healthy, Healthy, Healthy, "b", true, "a", []string{"a"}},
+		{"relaxed read skips an unhealthy near replica", Silent, Healthy, Healthy, "b", true, "a", []string{"b", "c"}},
 		{"leader if no replica is healthy", Silent, Silent, Down, "b", true, "", []string{"b"}},
 		{"silent replica as a last resort", Silent, Down, Down, "", true, "", []string{"a"}},
 	} {
@@ -76,7 +76,7 @@ func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 			got := map[string]bool{}
 			var rotation uint32
 			for i := range 30 {
-				n := p.Pick(c.relaxed, &rotation, random(uint64(i)<<59), (*peer).how)
+				n := p.Pick(c.relaxed, &rotation, random(uint64(i)<<59), (*peer).getHealth)
 				got[n.String()] = true
 				if !slices.Contains(c.want, n.String()) {
 					t.Fatalf("Pick() = %v, want one of %v", n, c.want)
@@ -96,31 +96,31 @@ func TestPick_RotatesThroughReplicasWithoutALeader(t *testing.T) {
 	var rotation uint32
 	got := ""
 	for range 6 {
-		got += p.Pick(false, &rotation, nil, (*peer).how).name
+		got += p.Pick(false, &rotation, nil, (*peer).getHealth).name
 	}
 	if got != "bcabca" {
 		t.Errorf("Pick() returned the nodes in the order %q, want %q", got, "bcabca")
 	}
 }
 
-func TestPick_AnyIsOneThatIsWellOrElseOneThatIsThere(t *testing.T) {
+func TestPick_AnyPrefersHealthyNodes(t *testing.T) {
 	a, b, c := peers()
 	a.health = Down
 	b.health = Silent
 	for i := range uint64(8) {
-		if n := Any([]*peer{a, nil, b, c}, i<<61, (*peer).how); n != c {
+		if n := Any([]*peer{a, nil, b, c}, i<<61, (*peer).getHealth); n != c {
 			t.Errorf("Any() = %v, want the healthy node %v", n, c)
 		}
-		if n := Any([]*peer{nil, a}, i<<61, (*peer).how); n != a {
+		if n := Any([]*peer{nil, a}, i<<61, (*peer).getHealth); n != a {
 			t.Errorf("Any() = %v, want the only node %v", n, a)
 		}
-		if n := Any(nil, i<<61, (*peer).how); n != nil {
+		if n := Any(nil, i<<61, (*peer).getHealth); n != nil {
 			t.Errorf("Any() without nodes = %v, want nil", n)
 		}
 	}
 }
 
-func TestRefusal_NamesTheLeader(t *testing.T) {
+func TestRedirect_UpdatesTheLeader(t *testing.T) {
 	a, b, c := peers()
 	for _, x := range []struct {
 		name               string
@@ -147,9 +147,9 @@ func TestRefusal_NamesTheLeader(t *testing.T) {
 	}
 }
 
-func TestPick_TopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
+func TestPick_StaleTopologyDoesNotReplaceANewerLeader(t *testing.T) {
 	a, b, _ := peers()
-	gone := &peer{"gone", Well, false}
+	gone := &peer{"gone", Healthy, false}
 	dead := &peer{"dead", Down, true}
 	silent := &peer{"silent", Silent, true}
 	for _, x := range []struct {
@@ -179,7 +179,7 @@ func TestPick_TopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
 			old.Redirect(b, x.old)
 		}
 		p.Set(b, x.term, nil, nil)
-		p.KeepNewer(&old, (*peer).isNamed, (*peer).how)
+		p.KeepNewer(&old, (*peer).isNamed, (*peer).getHealth)
 		if p.Leader() != x.want || (x.want == a && (p.term != x.oldTerm || p.moved != x.moved)) {
 			t.Errorf("%s: after KeepNewer, leader = %v in term %d, want leader %v",
 				x.name, p.Leader(), p.term, x.want)
@@ -187,30 +187,30 @@ func TestPick_TopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
 	}
 }
 
-func TestPick_SilentNodeIsLeftOnlyForOneThatServes(t *testing.T) {
+func TestPick_LeavesASilentNodeOnlyIfAnotherCanServe(t *testing.T) {
 	a, b, c := peers()
 	a.health = Silent
 	var p Partition[peer]
 	p.Set(a, 1, []*peer{a, b, c}, nil)
-	if p.Elsewhere(false, a, (*peer).how) {
+	if p.Elsewhere(false, a, (*peer).getHealth) {
 		t.Error("Elsewhere() = true while the silent node is the leader, want false")
 	}
-	if !p.Elsewhere(true, a, (*peer).how) {
+	if !p.Elsewhere(true, a, (*peer).getHealth) {
 		t.Error("Elsewhere() = false for a relaxed read with healthy replicas, want true")
 	}
 	p.Redirect(a, b)
-	if !p.Elsewhere(false, a, (*peer).how) {
+	if !p.Elsewhere(false, a, (*peer).getHealth) {
 		t.Error("Elsewhere() = false after a redirect to another leader, want true")
 	}
-	if b.health = Down; p.Elsewhere(false, a, (*peer).how) {
+	if b.health = Down; p.Elsewhere(false, a, (*peer).getHealth) {
 		t.Error("Elsewhere() = true while the new leader is down, want false")
 	}
-	if b.health, c.health = Silent, Silent; p.Elsewhere(true, a, (*peer).how) != true {
+	if b.health, c.health = Silent, Silent; p.Elsewhere(true, a, (*peer).getHealth) != true {
 		t.Error("Elsewhere() = false for a relaxed read with a connected leader, want true")
 	}
 }
 
-func TestPick_AsksForNothingButTheLeaderOnTheHotPath(t *testing.T) {
+func TestPick_FastPathDoesNotAllocateOrUseCallbacks(t *testing.T) {
 	a, b, _ := peers()
 	var p Partition[peer]
 	p.Set(a, 1, []*peer{a, b}, nil)
@@ -227,7 +227,7 @@ func TestPick_AsksForNothingButTheLeaderOnTheHotPath(t *testing.T) {
 // TestPick_ConvergesOnTheLeader simulates a cluster whose leader changes at random while lagging
 // nodes send stale redirects and topologies. Once the cluster is stable, the client must reach the
 // leader within four attempts.
-func TestPick_LeaderIsFollowed(t *testing.T) {
+func TestPick_ConvergesOnTheLeader(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		a, b, c := peers()
 		all := []*peer{a, b, c}
@@ -237,11 +237,11 @@ func TestPick_LeaderIsFollowed(t *testing.T) {
 		p.Set(nil, 0, all, nil)
 		var rotation uint32
 		ask := func() bool {
-			n := p.Pick(false, &rotation, nil, (*peer).how)
+			n := p.Pick(false, &rotation, nil, (*peer).getHealth)
 			if n == nil {
 				t.Fatal("Pick() = nil, want a node")
 			}
-			if n.health != Well {
+			if n.health != Healthy {
 				return false
 			}
 			if n == leaders[len(leaders)-1] {
@@ -255,7 +255,7 @@ func TestPick_LeaderIsFollowed(t *testing.T) {
 		refresh := func(n *peer) {
 			var told Partition[peer]
 			told.Set(leaders[knows[n]], uint64(knows[n]), all, nil)
-			told.KeepNewer(&p, (*peer).isNamed, (*peer).how)
+			told.KeepNewer(&p, (*peer).isNamed, (*peer).getHealth)
 			p.Set(told.Leader(), told.term, all, nil)
 			p.moved = told.moved
 		}

@@ -30,6 +30,6 @@ func below(random, n uint64) uint64 {
 // that has definitely not been executed. If the deadline interrupted the retry, a definite failure
 // would turn into an unknown outcome, so it is better to give up early. The argument rejectedAfter
 // is how long the previous attempt waited before it was rejected.
-func TimeForAnswer(timeout, refusedAfter time.Duration) time.Duration {
-	return refusedAfter + min(timeout/10, time.Second)
+func TimeForReply(timeout, rejectedAfter time.Duration) time.Duration {
+	return rejectedAfter + min(timeout/10, time.Second)
 }

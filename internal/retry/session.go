@@ -40,14 +40,14 @@ const Window = 4096
 // clock.
 type Ages struct {
 	Use     time.Duration // how long after its creation a session accepts new writes
-	Repeat  time.Duration // how long after its creation a session's writes may be retried
+	Retry   time.Duration // how long after its creation a session's writes may be retried
 	Relearn time.Duration // minimum age of the server's timestamp for NeedsResync to return true
 }
 
 // DefaultAges returns the default limits. They are well below the server's limit of 10 minutes to
 // allow for clock skew between the client and the server.
 func DefaultAges() Ages {
-	return Ages{Use: 150 * time.Second, Repeat: 5 * time.Minute, Relearn: time.Minute}
+	return Ages{Use: 150 * time.Second, Retry: 5 * time.Minute, Relearn: time.Minute}
 }
 
 // Begin resets s to a new session. The session ID consists of the current time according to the
@@ -100,10 +100,10 @@ func (s *Session) Release(sequence uint64) {
 }
 
 // AcceptsWrites reports whether the session is young enough for new writes.
-func (s *Session) Joins(a Ages, now time.Time) bool { return now.Sub(s.CreatedAt) <= a.Use }
+func (s *Session) AcceptsWrites(a Ages, now time.Time) bool { return now.Sub(s.CreatedAt) <= a.Use }
 
 // allowsRetry reports whether the session is young enough for its writes to be retried.
-func (s *Session) repeats(a Ages, now time.Time) bool { return now.Sub(s.CreatedAt) < a.Repeat }
+func (s *Session) allowsRetry(a Ages, now time.Time) bool { return now.Sub(s.CreatedAt) < a.Retry }
 
 // Clock is a reading of the server's clock, taken from the server's hello message.
 type Clock struct {
@@ -130,5 +130,5 @@ func (c Clock) Read(now time.Time) uint64 {
 func (c Clock) NeedsResync(s *Session, a Ages, now time.Time) bool {
 	// Round(0) forces a comparison of wall clock times. Unlike the monotonic clock, the wall clock
 	// keeps running while a machine is suspended.
-	return s.Joins(a, now) && now.Round(0).Sub(c.At.Round(0)) > a.Relearn
+	return s.AcceptsWrites(a, now) && now.Round(0).Sub(c.At.Round(0)) > a.Relearn
 }

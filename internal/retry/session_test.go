@@ -12,7 +12,7 @@ import (
 
 // The test assigns and releases sequence numbers in random order, and checks that the watermark
 // always stays just below the oldest outstanding write.
-func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing.T) {
+func TestSession_WatermarkStopsAtTheOldestOutstandingWrite(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		s := &Session{}
 		last := uint64(0)
@@ -59,7 +59,7 @@ func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing
 	})
 }
 
-func TestSession_GetsItsAgeFromTheServersClock(t *testing.T) {
+func TestSession_IDUsesTheServersClock(t *testing.T) {
 	told := time.Unix(5000, 0)
 	now := told.Add(1500 * time.Millisecond)
 	for _, c := range []struct {
@@ -81,24 +81,24 @@ func TestSession_GetsItsAgeFromTheServersClock(t *testing.T) {
 	}
 }
 
-func TestSession_WritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
+func TestSession_ExpiresWellBeforeTheServersLimit(t *testing.T) {
 	ages := DefaultAges()
 	born := time.Unix(5000, 0)
 	s := &Session{CreatedAt: born}
 	const servers = 10 * time.Minute
-	if ages.Use > ages.Repeat/2 || ages.Repeat > servers/2 {
+	if ages.Use > ages.Retry/2 || ages.Retry > servers/2 {
 		t.Errorf("DefaultAges() = %+v, which leaves too little margin for clock skew", ages)
 	}
 	for age, want := range map[time.Duration][2]bool{
-		0: {true, true}, ages.Use: {true, true}, ages.Use + 1: {false, true}, ages.Repeat - 1: {false, true}, ages.Repeat: {false, false},
+		0: {true, true}, ages.Use: {true, true}, ages.Use + 1: {false, true}, ages.Retry - 1: {false, true}, ages.Retry: {false, false},
 	} {
-		if got := [2]bool{s.Joins(ages, born.Add(age)), s.repeats(ages, born.Add(age))}; got != want {
+		if got := [2]bool{s.AcceptsWrites(ages, born.Add(age)), s.allowsRetry(ages, born.Add(age))}; got != want {
 			t.Errorf("at age %v: [AcceptsWrites allowsRetry] = %v, want %v", age, got, want)
 		}
 	}
 }
 
-func TestSession_ClockNeedsResyncWhenAYoungSessionIsRefusedAndItsTimeIsOld(t *testing.T) {
+func TestSession_NeedsResyncOnlyWithAYoungSessionAndAnOldClockReading(t *testing.T) {
 	ages := DefaultAges()
 	born := time.Unix(5000, 0)
 	s := &Session{CreatedAt: born}

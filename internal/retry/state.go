@@ -58,7 +58,7 @@ func (s *State) Retriable(r Request, open bool) bool {
 		return !r.Pinned && open
 	case LostSent, Stalled:
 		s.MayHaveExecuted = true
-		return !r.Pinned && open && r.Repeatable()
+		return !r.Pinned && open && r.Idempotent()
 	case Replied:
 		switch s.Status {
 		case wire.NotLeader, wire.WrongEpoch:
@@ -71,7 +71,7 @@ func (s *State) Retriable(r Request, open bool) bool {
 			return true
 		case wire.UnknownOutcome:
 			s.MayHaveExecuted = true
-			return r.Repeatable()
+			return r.Idempotent()
 		case wire.SessionExpired:
 			return !s.MayHaveExecuted && r.Own
 		}
@@ -107,45 +107,45 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 	if s.Outcome != Replied {
 		return Decision{Again: true, Refresh: true}
 	}
-	l := Decision{Again: true}
+	d := Decision{Again: true}
 	pauses := ElectPauses
 	redirects := s.redirects
 	s.redirects = 0
 	switch s.Status {
 	case wire.NotLeader:
 		s.AtLeader = true
-		l.Refresh = true
+		d.Refresh = true
 		s.redirects = min(redirects+1, 2)
 		if s.redirects == 1 && elsewhere {
-			return l
+			return d
 		}
 	case wire.UnknownOutcome:
-		l.Refresh = true
+		d.Refresh = true
 		s.unknownOutcomes++
-		l.Again = s.unknownOutcomes <= MaxUnknownOutcomes
+		d.Again = s.unknownOutcomes <= MaxUnknownOutcomes
 	case wire.SessionExpired:
 		s.renewals++
-		l.Renew = Fresh
+		d.Renew = Fresh
 		if s.renewals > MaxRenewals {
-			l.Renew = Plain
+			d.Renew = Plain
 		}
 		s.redirects = redirects
-		return l
+		return d
 	case wire.Busy, wire.Loading, wire.NoReplicas:
 		pauses = RetryPauses
 	default:
 		s.AtLeader = true
-		l.Refresh = true
+		d.Refresh = true
 	}
-	l.Wait = max(s.pause.Take(pauses, random), hint)
-	return l
+	d.Wait = max(s.pause.NextJittered(pauses, random), hint)
+	return d
 }
 
 // Permission indicates whether a request may be sent over a particular connection.
 type Permission uint8
 
 const (
-	Refused Permission = iota // the request could take effect twice
+	Denied  Permission = iota // the request could take effect twice
 	Allowed                   // the request may be sent unchanged
 
 	// Renumber means that the request may be sent, but not with its current session, which this
@@ -157,17 +157,17 @@ const (
 // already have been executed can be resent only if its session is young enough and the server
 // supports sessions, as indicated by hasSessions. The session argument is the client's own session
 // for the request, or nil.
-func (s *State) Resend(r Request, session *Session, keeps bool, ages Ages, now time.Time) Permission {
+func (s *State) Resend(r Request, session *Session, hasSessions bool, ages Ages, now time.Time) Permission {
 	if mutant.On(mutant.RepeatAsNew) && s.MayHaveExecuted && session != nil {
 		return Renumber // injected bug: treat the write as never executed
 	}
 	switch {
-	case session == nil && s.MayHaveExecuted && r.Writes && !keeps:
-		return Refused
-	case session == nil, keeps && session.repeats(ages, now):
+	case session == nil && s.MayHaveExecuted && r.Writes && !hasSessions:
+		return Denied
+	case session == nil, hasSessions && session.allowsRetry(ages, now):
 		return Allowed
 	case s.MayHaveExecuted:
-		return Refused
+		return Denied
 	}
 	return Renumber
 }

@@ -21,7 +21,7 @@ var (
 
 // For every outcome and status, the test checks which kinds of request may be retried and whether
 // the attempt counts as possibly executed.
-func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
+func TestRetry_RetriableDependsOnOutcomeAndRequest(t *testing.T) {
 	type row struct {
 		name            string
 		outcome         Outcome
@@ -72,7 +72,7 @@ func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 	}
 }
 
-func TestRetry_SessionThatHasExpiredAfterAnUnknownOutcomeIsNotReplaced(t *testing.T) {
+func TestRetry_DoesNotRenewASessionAfterAnUnknownOutcome(t *testing.T) {
 	s := State{Outcome: LostSent}
 	if !s.Retriable(numbered, true) {
 		t.Fatal("Retriable() = false for a numbered write whose connection was lost, want true")
@@ -84,7 +84,7 @@ func TestRetry_SessionThatHasExpiredAfterAnUnknownOutcomeIsNotReplaced(t *testin
 	}
 }
 
-func TestRetry_KnowsTheOutcomeOfAFailedRequest(t *testing.T) {
+func TestRetry_ReportsUnknownOutcomes(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		state   State
@@ -118,7 +118,7 @@ func TestRetry_KnowsTheOutcomeOfAFailedRequest(t *testing.T) {
 	}
 }
 
-func TestRetry_LearnsFromRefusals(t *testing.T) {
+func TestRetry_NextDependsOnTheStatus(t *testing.T) {
 	reply := func(status wire.Status) State { return State{Outcome: Replied, Status: status} }
 	ms := time.Millisecond
 	for _, c := range []struct {
@@ -158,7 +158,7 @@ func TestRetry_LearnsFromRefusals(t *testing.T) {
 	}
 }
 
-func TestRetry_RedirectsOneAfterTheOtherArePausedFromTheSecondOn(t *testing.T) {
+func TestRetry_BacksOffOnConsecutiveRedirects(t *testing.T) {
 	s := State{Outcome: Replied, Status: wire.NotLeader}
 	learn := func() time.Duration { return s.Next(true, 0, 1<<63).Wait }
 	if learn() != 0 {
@@ -186,7 +186,7 @@ func TestRetry_RedirectsOneAfterTheOtherArePausedFromTheSecondOn(t *testing.T) {
 	}
 }
 
-func TestRetry_UnknownOutcomesAndExpiredSessionsEnd(t *testing.T) {
+func TestRetry_LimitsUnknownOutcomesAndRenewals(t *testing.T) {
 	s := State{Outcome: Replied, Status: wire.UnknownOutcome}
 	for i := range MaxUnknownOutcomes {
 		if !s.Next(false, 0, 0).Again {
@@ -207,7 +207,7 @@ func TestRetry_UnknownOutcomesAndExpiredSessionsEnd(t *testing.T) {
 	}
 }
 
-func TestRetry_PausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.T) {
+func TestRetry_BacksOffLongerForABusyServerThanForAnElection(t *testing.T) {
 	longest := func(status wire.Status) (d time.Duration) {
 		s := State{Outcome: Replied, Status: status}
 		for range 20 {
@@ -223,11 +223,11 @@ func TestRetry_PausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.
 	}
 }
 
-func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
+func TestRetry_ResendsOnlyWhenItIsSafe(t *testing.T) {
 	ages := DefaultAges()
 	now := time.Unix(1_000_000, 0)
-	young := &Session{CreatedAt: now.Add(-ages.Repeat + 1)}
-	old := &Session{CreatedAt: now.Add(-ages.Repeat)}
+	young := &Session{CreatedAt: now.Add(-ages.Retry + 1)}
+	old := &Session{CreatedAt: now.Add(-ages.Retry)}
 	mayHaveExecuted := State{MayHaveExecuted: true}
 	for _, c := range []struct {
 		name    string
@@ -241,13 +241,13 @@ func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
 		{"read, possibly executed", mayHaveExecuted, read, nil, false, Allowed},
 		{"a write", State{}, bare, nil, false, Allowed},
 		{"forwarded write, possibly executed", mayHaveExecuted, foreign, nil, true, Allowed},
-		{"forwarded write, possibly executed, no session support", mayHaveExecuted, foreign, nil, false, Refused},
+		{"forwarded write, possibly executed, no session support", mayHaveExecuted, foreign, nil, false, Denied},
 		{"young session", State{}, numbered, young, true, Allowed},
 		{"young session, possibly executed", mayHaveExecuted, numbered, young, true, Allowed},
 		{"old session", State{}, numbered, old, true, Renumber},
-		{"old session, possibly executed", mayHaveExecuted, numbered, old, true, Refused},
+		{"old session, possibly executed", mayHaveExecuted, numbered, old, true, Denied},
 		{"no session support", State{}, numbered, young, false, Renumber},
-		{"no session support, possibly executed", mayHaveExecuted, numbered, young, false, Refused},
+		{"no session support, possibly executed", mayHaveExecuted, numbered, young, false, Denied},
 	} {
 		if got := c.state.Resend(c.request, c.session, c.keeps, ages, now); got != c.want {
 			t.Errorf("%s: Resend() = %d, want %d", c.name, got, c.want)
@@ -264,7 +264,7 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 			s        State
 			session  *Session
 			r        = Request{Writes: true}
-			ages     = Ages{Use: 2 * time.Second, Repeat: 4 * time.Second, Relearn: time.Second}
+			ages     = Ages{Use: 2 * time.Second, Retry: 4 * time.Second, Relearn: time.Second}
 			now      = time.Unix(1_000_000, 0)
 			executed = map[[2]uint64]int{} // keyed by session and number; zero without a session
 			number   uint64
@@ -280,7 +280,7 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 			keeps := rapid.IntRange(0, 3).Draw(t, "server keeps sessions") > 0
 			now = now.Add(time.Duration(rapid.IntRange(0, 1500).Draw(t, "ms")) * time.Millisecond)
 			switch s.Resend(r, session, keeps, ages, now) {
-			case Refused:
+			case Denied:
 				if !s.Unknown(r) && total() > 0 {
 					t.Fatal("the write was executed, but Unknown() = false after the resend was denied")
 				}

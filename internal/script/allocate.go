@@ -75,8 +75,8 @@ func (L thread) addEntry(t *lua.LTable, key, v lua.LValue) {
 
 // closure is like native, but for a function that captures Lua values. Passing those values as
 // upvalues lets the meter find and count them.
-func (vm *machine) closure(f function, keeps ...lua.LValue) *lua.LFunction {
-	return vm.state.NewClosure(metered(f), keeps...)
+func (vm *machine) closure(f function, upvalues ...lua.LValue) *lua.LFunction {
+	return vm.state.NewClosure(metered(f), upvalues...)
 }
 
 // metered adapts f to gopher-lua's calling convention. It also releases f's temporary reservations

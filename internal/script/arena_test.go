@@ -47,7 +47,7 @@ func TestArena_ValuesLiveUntilTheEndOfTheRun(t *testing.T) {
 	}
 }
 
-func TestArena_TextsThatLeaveARunAreCopies(t *testing.T) {
+func TestArena_StringsThatOutliveARunAreCopied(t *testing.T) {
 	e := New(Options{})
 	var texts []string
 	overwrite := func() { evaluate(e, "return ('#'):rep(99) .. 1") }

@@ -46,9 +46,9 @@ func (L thread) integer(n int) int { return int(toInt64(L.number(n))) }
 // int32 returns the low 32 bits of integer argument n, like luaL_checkint.
 func (L thread) int32(n int) int { return int(int32(L.integer(n))) }
 
-func (L thread) optInteger(n, otherwise int) int {
+func (L thread) optInteger(n, def int) int {
 	if L.Get(n) == lua.LNil {
-		return otherwise
+		return def
 	}
 	return L.integer(n)
 }
@@ -73,11 +73,11 @@ func (L thread) function(n int) *lua.LFunction {
 	return f
 }
 
-func (L thread) optInt32(n, otherwise int) int { return int(int32(L.optInteger(n, otherwise))) }
+func (L thread) optInt32(n, def int) int { return int(int32(L.optInteger(n, def))) }
 
-func (L thread) optText(n int, otherwise string) string {
+func (L thread) optText(n int, def string) string {
 	if L.Get(n) == lua.LNil {
-		return otherwise
+		return def
 	}
 	return L.text(n)
 }

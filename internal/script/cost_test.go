@@ -92,7 +92,7 @@ func cannedReply(dst []byte, _ int, args [][]byte) []byte {
 
 // newRunner returns a function that looks up the script by its digest and runs it with a quota, as
 // EVALSHA does.
-func repeatable(t testing.TB, source string) func() {
+func newRunner(t testing.TB, source string) func() {
 	e := New(Options{})
 	digest := []byte(load(t, e, source).Digest())
 	in := Input{
@@ -111,7 +111,7 @@ func repeatable(t testing.TB, source string) func() {
 
 func TestRun_AllocatesLittle(t *testing.T) {
 	for _, w := range workloads {
-		run := repeatable(t, w.source)
+		run := newRunner(t, w.source)
 		n := math.Inf(1)
 		// Take the best of several tries, because a run that is preempted triggers a memory
 		// measurement, which allocates.
@@ -127,7 +127,7 @@ func TestRun_AllocatesLittle(t *testing.T) {
 func BenchmarkRun(b *testing.B) {
 	for _, w := range workloads {
 		b.Run(w.name, func(b *testing.B) {
-			run := repeatable(b, w.source)
+			run := newRunner(b, w.source)
 			b.ReportAllocs()
 			for b.Loop() {
 				run()

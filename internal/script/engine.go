@@ -184,7 +184,7 @@ type Input struct {
 	// ExternalBytes, if not nil, returns the number of bytes that the caller holds on behalf of
 	// this run, such as queued writes. These bytes count toward Options.MaxMemory, so a negative
 	// result effectively raises the limit. It is called when the run starts and after each Call.
-	Elsewhere func() int
+	ExternalBytes func() int
 }
 
 func (in *Input) stopped() error {
@@ -197,11 +197,11 @@ func (in *Input) stopped() error {
 	return nil
 }
 
-func (in *Input) elsewhere() int {
-	if in.Elsewhere == nil {
+func (in *Input) externalBytes() int {
+	if in.ExternalBytes == nil {
 		return 0
 	}
-	return in.Elsewhere()
+	return in.ExternalBytes()
 }
 
 // Run executes a script and writes its result or error to w as a single reply. An error is also
@@ -231,7 +231,7 @@ func (e *Engine) take() *machine {
 		}
 	}
 	vm := newVM(e.options, e.natives)
-	vm.instances.room = max(idleBytes, e.options.CacheBytes()/4/len(e.idle))
+	vm.instances.limit = max(idleBytes, e.options.CacheBytes()/4/len(e.idle))
 	vm.instances.engine = e
 	vm.generation = e.generation.Load()
 	return vm

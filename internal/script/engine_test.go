@@ -23,7 +23,7 @@ func load(t testing.TB, e *Engine, source string) *Script {
 	return s
 }
 
-func TestRun_NothingRemainsOfARun(t *testing.T) {
+func TestRun_StateDoesNotLeakBetweenRuns(t *testing.T) {
 	e := New(Options{})
 	for _, c := range []struct{ source, want string }{
 		{"KEYS.x = 1 ARGV[1] = 'a' redis.setresp(3) cjson.encode_max_depth(1) math.randomseed(7) return 1", ":1\r\n"},
@@ -43,7 +43,7 @@ func TestRun_NothingRemainsOfARun(t *testing.T) {
 	}
 }
 
-func TestRun_EqualRunsGiveEqualResults(t *testing.T) {
+func TestRun_IsDeterministic(t *testing.T) {
 	source := `local r, t = {}, {}
 		for _, word in ipairs({"z", "a", "m", 5, 1, true, "b"}) do t[word] = math.random() end
 		for k, v in pairs(t) do r[#r + 1] = tostring(k) .. v end
@@ -57,7 +57,7 @@ func TestRun_EqualRunsGiveEqualResults(t *testing.T) {
 	}
 }
 
-func TestRun_CommandsRepliesBecomeLuaValues(t *testing.T) {
+func TestRun_ConvertsCommandRepliesToLuaValues(t *testing.T) {
 	show := `local function show(v)
 		if type(v) ~= 'table' then return type(v) .. ' ' .. tostring(v) end
 		local r = {}
@@ -99,7 +99,7 @@ func TestRun_CommandsRepliesBecomeLuaValues(t *testing.T) {
 	}
 }
 
-func TestRun_KilledScriptEndsWhateverItDoes(t *testing.T) {
+func TestRun_StopAbortsAnyScript(t *testing.T) {
 	e := New(Options{})
 	for _, source := range []string{
 		"while true do end",
@@ -192,7 +192,7 @@ func TestRun_LongArraysKeepTheirLength(t *testing.T) {
 	}
 }
 
-func TestRun_DeepSourceIsRefused(t *testing.T) {
+func TestRun_RejectsDeeplyNestedSource(t *testing.T) {
 	e := New(Options{})
 	for _, source := range []string{
 		"return " + strings.Repeat("not ", 1e5) + "1",
@@ -231,7 +231,7 @@ func TestCache_IsBounded(t *testing.T) {
 	}
 }
 
-func TestRun_ScriptsRunAtTheSameTime(t *testing.T) {
+func TestRun_ScriptsRunConcurrently(t *testing.T) {
 	e := New(Options{IdleVMs: 2})
 	var wg sync.WaitGroup
 	for i := range 8 {
@@ -247,7 +247,7 @@ func TestRun_ScriptsRunAtTheSameTime(t *testing.T) {
 	wg.Wait()
 }
 
-func TestRun_CallsBackIntoTheScript(t *testing.T) {
+func TestRun_UsesTheCallbacksOfItsInput(t *testing.T) {
 	e := New(Options{Version: "7.2.5"})
 	var logged []string
 	w := resp.Writer{Proto: 2}
@@ -301,7 +301,7 @@ func FuzzScript(f *testing.F) {
 
 // A long string that is built piece by piece must be charged only once for each piece. Otherwise,
 // the time to serialize a table would be quadratic in its size.
-func TestMemory_OfALongStringIsCountedOnce(t *testing.T) {
+func TestMemory_CountsALongStringOnce(t *testing.T) {
 	for _, build := range []string{"cmsgpack.pack(t)", "cjson.encode(t)", "table.concat(t)", "(table.concat(t):gsub('x', 'yy'))"} {
 		e := New(Options{MaxMemory: 1 << 20})
 		got := evaluate(e, "local t = {} for i = 1, 5000 do t[i] = 'xxxx' end return #"+build)

@@ -4,7 +4,7 @@ import "testing"
 
 // A node that was isolated during SCRIPT FLUSH sees only that the flush count has changed. It must
 // empty its cache exactly once, and keep the scripts loaded afterward.
-func TestCache_IsEmptiedOnceWhenTheCountOfFlushesChanges(t *testing.T) {
+func TestCache_IsEmptiedOnceWhenTheFlushCountChanges(t *testing.T) {
 	flushes := uint64(0)
 	e := New(Options{Flushes: func() uint64 { return flushes }})
 	before, _ := e.Load("return 1")

@@ -24,16 +24,16 @@ func (L thread) parseDirective(s string) (d directive, n int) {
 	if n > 5 {
 		L.fail("invalid format (repeated flags)")
 	}
-	two := func() int {
-		figures := min(span(s[n:], isDigit), 2)
-		v, _ := strconv.Atoi(s[n : n+figures])
-		n += figures
+	readTwoDigits := func() int {
+		numDigits := min(span(s[n:], isDigit), 2)
+		v, _ := strconv.Atoi(s[n : n+numDigits])
+		n += numDigits
 		return v
 	}
-	d.width = two()
+	d.width = readTwoDigits()
 	if byteAt(s, n) == '.' {
 		n++
-		d.prec = two()
+		d.prec = readTwoDigits()
 	}
 	d.verb = byteAt(s, n)
 	if isDigit(d.verb) {
@@ -83,8 +83,8 @@ func (L thread) format(b []byte, d directive, arg int) []byte {
 		}
 	case 'd', 'i':
 		v := toInt64(L.number(arg))
-		figures, negative := strings.CutPrefix(strconv.FormatInt(v, 10), "-")
-		b = d.integer(b, d.sign(negative), figures)
+		numerals, negative := strings.CutPrefix(strconv.FormatInt(v, 10), "-")
+		b = d.integer(b, d.sign(negative), numerals)
 	case 'o', 'u', 'x', 'X':
 		b = d.unsigned(b, toUint64(L.number(arg)))
 	case 'e', 'E', 'f', 'g', 'G':
@@ -144,15 +144,15 @@ func (d directive) pad(b []byte, prefix, text string) []byte {
 	return append(b, text...)
 }
 
-func (d directive) integer(b []byte, prefix, figures string) []byte {
+func (d directive) integer(b []byte, prefix, numerals string) []byte {
 	if d.prec >= 0 {
 		d.zero = false
-		if d.prec == 0 && figures == "0" {
-			figures = ""
+		if d.prec == 0 && numerals == "0" {
+			numerals = ""
 		}
-		figures = strings.Repeat("0", max(d.prec-len(figures), 0)) + figures
+		numerals = strings.Repeat("0", max(d.prec-len(numerals), 0)) + numerals
 	}
-	return d.pad(b, prefix, figures)
+	return d.pad(b, prefix, numerals)
 }
 
 func (d directive) unsigned(b []byte, v uint64) []byte {
@@ -167,16 +167,16 @@ func (d directive) unsigned(b []byte, v uint64) []byte {
 			prefix = "0" + string([]byte{d.verb})
 		}
 	}
-	figures := strconv.FormatUint(v, base)
+	numerals := strconv.FormatUint(v, base)
 	if d.verb == 'X' {
-		figures = strings.ToUpper(figures)
+		numerals = strings.ToUpper(numerals)
 	}
-	if d.verb == 'o' && d.alt && v != 0 && d.prec <= len(figures) {
-		figures = "0" + figures
+	if d.verb == 'o' && d.alt && v != 0 && d.prec <= len(numerals) {
+		numerals = "0" + numerals
 	} else if d.verb == 'o' && d.alt && v == 0 && d.prec == 0 {
 		d.prec = 1
 	}
-	return d.integer(b, prefix, figures)
+	return d.integer(b, prefix, numerals)
 }
 
 func (d directive) float(b []byte, f float64) []byte {

@@ -31,7 +31,7 @@ type instances struct {
 	byCode  map[*chunk]*instance
 	engine  *Engine
 	bytes   int        // total size of the instances in byCode
-	room    int        // upper limit for bytes
+	limit   int        // upper limit for bytes
 	current *instance  // instance of the running function, or nil
 	frozen  lua.LValue // metatable shared by all frozen tables
 }
@@ -74,7 +74,7 @@ func (vm *machine) callback(s *Script) (*lua.LFunction, *lua.ApiError) {
 // memory budget.
 func (all *instances) fits(bytes int) bool {
 	shared := all.engine.options.CacheBytes() - int(all.engine.instanceBytes.Load())
-	return bytes <= min(all.room-all.bytes, shared)
+	return bytes <= min(all.limit-all.bytes, shared)
 }
 
 func (all *instances) charge(bytes int) {

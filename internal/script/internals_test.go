@@ -29,7 +29,7 @@ func TestInternals_MatchTheLibrary(t *testing.T) {
 
 // tableLength must trim removed elements from the array. Otherwise every use of # would scan past
 // all of them, and emptying a stack would take quadratic time.
-func TestTableLength_ForgetsRemovedElements(t *testing.T) {
+func TestTableLength_TrimsRemovedElements(t *testing.T) {
 	table := new(lua.LTable)
 	for i := 1; i <= 100; i++ {
 		table.RawSetInt(i, lua.LTrue)

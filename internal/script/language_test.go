@@ -15,7 +15,7 @@ import (
 // TestStatements_MatchRedis runs generated code in both Redis and the engine and compares the
 // results. The code concentrates on variables, closures and table constructors, where a compiler is
 // most likely to make register allocation mistakes.
-func TestStatements_GiveTheResultsOfRedis(t *testing.T) {
+func TestStatements_MatchRedis(t *testing.T) {
 	const frame = `local u, t, log, later = 'u', {x = 'x', 7, 8}, {}, {}
 local function show(v)
 	if type(v) ~= 'table' then return type(v) == 'function' and 'f' or tostring(v) end
@@ -51,8 +51,8 @@ return log`
 	})
 }
 
-func (g gen) several(least, most int, separator string, item func() string) string {
-	items := make([]string, least+g.intn(most-least+1))
+func (g gen) several(minItems, maxItems int, separator string, item func() string) string {
+	items := make([]string, minItems+g.intn(maxItems-minItems+1))
 	for i := range items {
 		items[i] = item()
 	}
@@ -61,8 +61,8 @@ func (g gen) several(least, most int, separator string, item func() string) stri
 
 func (g gen) variable() string { return g.pick("a", "b", "c", "o", "p", "u") }
 
-func (g gen) values(least, most, depth int) string {
-	return g.several(least, most, ", ", func() string { return g.term(depth) })
+func (g gen) values(minItems, maxItems, depth int) string {
+	return g.several(minItems, maxItems, ", ", func() string { return g.term(depth) })
 }
 
 // term returns an expression of any type that never raises an error.

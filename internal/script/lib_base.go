@@ -328,8 +328,8 @@ func parseInteger(s string, base int) (float64, bool) {
 
 	// Validate the digits first, because ParseUint stops on overflow and would miss an invalid
 	// digit after that point.
-	figures := "0123456789abcdefghijklmnopqrstuvwxyz"[:base]
-	if s == "" || strings.Trim(s, figures+strings.ToUpper(figures)) != "" {
+	validDigits := "0123456789abcdefghijklmnopqrstuvwxyz"[:base]
+	if s == "" || strings.Trim(s, validDigits+strings.ToUpper(validDigits)) != "" {
 		return 0, false
 	}
 	n, err := strconv.ParseUint(s, base, 64)

@@ -38,7 +38,7 @@ func (vm *machine) openJSON() {
 func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 	limit := func(target *int, high int) function {
 		return func(L thread) int {
-			L.most(1)
+			L.maxArgs(1)
 			return L.integerOption(1, target, 1, high)
 		}
 	}
@@ -61,7 +61,7 @@ func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 			return 1
 		},
 		"encode_sparse_array": func(L thread) int {
-			L.most(3)
+			L.maxArgs(3)
 			return L.switchOption(&o.sparseConvert) + L.integerOption(2, &o.sparseRatio, 0, math.MaxInt32) +
 				L.integerOption(3, &o.sparseSafe, 0, math.MaxInt32)
 		},
@@ -69,19 +69,19 @@ func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 		"decode_max_depth":        limit(&o.decodeDepth, math.MaxInt32),
 		"encode_number_precision": limit(&o.precision, 14),
 		"encode_keep_buffer": func(L thread) int {
-			L.most(1)
+			L.maxArgs(1)
 			return L.switchOption(&o.keepBuffer)
 		},
 		"decode_array_with_array_mt": func(L thread) int {
-			L.most(1)
+			L.maxArgs(1)
 			return L.switchOption(&o.markArrays)
 		},
 		"encode_invalid_numbers": func(L thread) int {
-			L.most(1)
+			L.maxArgs(1)
 			return L.choiceOption(&o.encodeInvalid, "off", "on", "null")
 		},
 		"decode_invalid_numbers": func(L thread) int {
-			L.most(1)
+			L.maxArgs(1)
 			return L.choiceOption(&o.decodeInvalid, "off", "on")
 		},
 		"new": func(L thread) int {
@@ -94,7 +94,7 @@ func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 
 // maxArgs raises an error if there are more than args arguments, and pads missing arguments with
 // nil.
-func (L thread) most(args int) {
+func (L thread) maxArgs(args int) {
 	if L.GetTop() > args {
 		L.badArgument(args+1, "found too many arguments")
 	}
@@ -155,7 +155,7 @@ type jsonWriter struct {
 	buf []byte
 }
 
-func (w *jsonWriter) refuse(v lua.LValue, reason string) {
+func (w *jsonWriter) reject(v lua.LValue, reason string) {
 	w.fail("Cannot serialise %s: %s", v.Type(), reason)
 }
 
@@ -180,7 +180,7 @@ func (w *jsonWriter) value(v lua.LValue, depth int) {
 		w.table(w.open(v), depth)
 	default:
 		if v != lua.LNil && v != w.null {
-			w.refuse(v, "type not supported")
+			w.reject(v, "type not supported")
 		}
 		w.buf = append(w.buf, "null"...)
 	}
@@ -223,7 +223,7 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 			w.number(float64(key))
 			w.buf = append(w.buf, '"')
 		default:
-			w.refuse(key, "table key must be a number or string")
+			w.reject(key, "table key must be a number or string")
 		}
 		w.buf = append(w.buf, ':')
 		w.value(value, depth)
@@ -239,7 +239,7 @@ func (w *jsonWriter) arrayLength(t *lua.LTable) int {
 	largest := int(min(key, math.MaxInt32))
 	if w.sparseRatio > 0 && largest > entries*w.sparseRatio && largest > w.sparseSafe {
 		if !w.sparseConvert {
-			w.refuse(t, "excessively sparse array")
+			w.reject(t, "excessively sparse array")
 		}
 		return -1
 	}
@@ -250,7 +250,7 @@ func (w *jsonWriter) number(f float64) {
 	if math.IsInf(f, 0) || f != f {
 		switch {
 		case w.encodeInvalid == "off":
-			w.refuse(lua.LNumber(f), "must not be NaN or Inf")
+			w.reject(lua.LNumber(f), "must not be NaN or Inf")
 		case w.encodeInvalid == "null":
 			w.buf = append(w.buf, "null"...)
 			return

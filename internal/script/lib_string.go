@@ -181,13 +181,13 @@ func stringGsub(L thread) int {
 	default:
 		L.badArgument(3, "string/function/table expected")
 	}
-	most := L.optInteger(4, len(s)+1)
+	maxCount := L.optInteger(4, len(s)+1)
 	pattern, anchored := strings.CutPrefix(pattern, "^")
 	m := &matcher{thread: L, subject: s, pattern: pattern}
 	var b []byte
 	at := 0
 	count := 0
-	for count < most {
+	for count < maxCount {
 		end := m.try(at)
 		if end >= 0 {
 			count++

@@ -88,19 +88,19 @@ func (l *layout) next() (option byte, size int) {
 	return ' ', 0
 }
 
-func (l *layout) count(otherwise int) int {
-	figures := span(l.format, isDigit)
-	if figures == 0 {
-		return otherwise
+func (l *layout) count(def int) int {
+	numDigits := span(l.format, isDigit)
+	if numDigits == 0 {
+		return def
 	}
 	n := 0
-	for _, c := range []byte(l.format[:figures]) {
+	for _, c := range []byte(l.format[:numDigits]) {
 		if n > (math.MaxInt32-9)/10 {
 			l.fail("integral size overflow")
 		}
 		n = n*10 + int(c-'0')
 	}
-	l.format = l.format[figures:]
+	l.format = l.format[numDigits:]
 	return n
 }
 

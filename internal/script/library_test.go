@@ -29,7 +29,7 @@ func callFunction(e *Engine, f *Function) string {
 	return string(w.Buf)
 }
 
-func TestLibrary_IsRefusedIfItBreaksARule(t *testing.T) {
+func TestLibrary_RejectsInvalidLibraries(t *testing.T) {
 	e := New(Options{})
 	datadriven.RunTest(t, "testdata/invalid_libraries.txt", func(t *testing.T, d *datadriven.TestData) string {
 		_, err := e.LoadLibrary(d.Input)
@@ -74,7 +74,7 @@ func TestFunctions_AreCalledWithTheirKeysAndArguments(t *testing.T) {
 
 // Each function body modifies or inspects the library's state. Every call must return the same
 // reply as a script that builds that state from scratch.
-func TestLibrary_NothingOfACallIsVisibleToTheNext(t *testing.T) {
+func TestLibrary_StateDoesNotLeakBetweenCalls(t *testing.T) {
 	const state = `local n, text, list = 1000.5 % 700, 'a' .. 'b', {3, 1, 2} ` +
 		`local record = {x = 1, inner = {y = 2}, [true] = list} ` +
 		`local class = {name = 'c', __add = function() return 7 end} class.__index = class ` +
@@ -119,7 +119,7 @@ func TestLibrary_NothingOfACallIsVisibleToTheNext(t *testing.T) {
 
 // A library that fits in the machine's instance cache runs its top-level code only once, whereas a
 // larger library runs it for every call. LibrariesChanged empties the cache.
-func TestLibrary_RunsOnceInAMachineThatHasRoomForIt(t *testing.T) {
+func TestLibrary_RunsOnceIfItsInstanceCanBeCached(t *testing.T) {
 	e := New(Options{})
 	padding := strings.Repeat("x", 10_000)
 	for entries, want := range map[int]int{300: 1, 500: 2} {
@@ -160,7 +160,7 @@ func TestFunctions_HaveAttributes(t *testing.T) {
 	}
 }
 
-func TestLibrary_ThatNeverEndsIsStopped(t *testing.T) {
+func TestLibrary_LoadTimesOut(t *testing.T) {
 	const want = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
 	if _, err := New(Options{}).LoadLibrary("#!lua name=a\nwhile true do end"); fmt.Sprint(err) != want {
 		t.Errorf("LoadLibrary() failed with %v, want %s", err, want)
@@ -183,7 +183,7 @@ func BenchmarkFunction(b *testing.B) {
 	}
 }
 
-func TestLibrary_IsChargedWhileAMachineKeepsIt(t *testing.T) {
+func TestLibrary_IsChargedWhileItsInstanceIsCached(t *testing.T) {
 	charged := 0
 	e := New(Options{CacheChanged: func(n int) { charged += n }})
 	f := loadFunction(t, e, `local text = ('x'):rep(100000)

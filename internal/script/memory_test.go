@@ -11,7 +11,7 @@ import (
 )
 
 // testBudget is a Budget of limit bytes that never grants spare memory.
-type testBudget struct{ limit, used, most int }
+type testBudget struct{ limit, used, peak int }
 
 var errTestBudget = errors.New("the budget is used up")
 
@@ -20,7 +20,7 @@ func (b *testBudget) Take(n int) error {
 		return errTestBudget
 	}
 	b.used += n
-	b.most = max(b.most, b.used)
+	b.peak = max(b.peak, b.used)
 	return nil
 }
 
@@ -56,7 +56,7 @@ func TestCompileCost_CoversTheCompiler(t *testing.T) {
 	}
 }
 
-func TestLoad_RefusesSourceThatNeedsTooMuchMemory(t *testing.T) {
+func TestLoad_RejectsSourceThatNeedsTooMuchMemory(t *testing.T) {
 	budget := &testBudget{limit: 2 << 20}
 	e := New(Options{MaxMemory: 4 << 20, Budget: budget})
 	for functions, want := range map[int]error{10: nil, 100: errTestBudget, 200: ErrMemory} {
@@ -70,7 +70,7 @@ func TestLoad_RefusesSourceThatNeedsTooMuchMemory(t *testing.T) {
 
 // Each script retains memory in a different way and then calls a command. During that call, the
 // test checks that the growth of the live heap is covered by the charge to the budget.
-func TestRun_ChargesTheMemoryThatTheScriptKeeps(t *testing.T) {
+func TestRun_ChargesRetainedMemory(t *testing.T) {
 	const loop = "local s, t = ('x'):rep(5e4), {} for i = 1, %d do %s end " +
 		"for i = 1, 300 do local x = s .. i end redis.call('PING')"
 	for _, test := range []struct {
@@ -113,7 +113,7 @@ func TestRun_ChargesTheMemoryThatTheScriptKeeps(t *testing.T) {
 
 // Each script would allocate 100 MB or more in a single step. It must be aborted before that memory
 // is allocated.
-func TestRun_EndsBeforeALargeResultIsAllocated(t *testing.T) {
+func TestRun_AbortsBeforeALargeResultIsAllocated(t *testing.T) {
 	const limit = 4 << 20
 	const begin = "local s, t = ('x'):rep(1e5), {} for i = 1, 1000 do t[i] = s end " +
 		"local wide = {1} for i = 1, 15 do wide = {wide, wide, wide, wide} end "
@@ -157,8 +157,8 @@ func TestRun_CountsTheCallersMemoryAndTheBudget(t *testing.T) {
 	run := func(source string, in Input) error { return e.Run(&resp.Writer{Proto: 2}, load(t, e, source), in) }
 	queued := 0
 	err := run("for i = 1, 100 do redis.pcall('PING') end", Input{
-		Call:      func(dst []byte, _ int, _ [][]byte) []byte { queued += 1 << 20; return append(dst, ":1\r\n"...) },
-		Elsewhere: func() int { return queued },
+		Call:          func(dst []byte, _ int, _ [][]byte) []byte { queued += 1 << 20; return append(dst, ":1\r\n"...) },
+		ExternalBytes: func() int { return queued },
 	})
 	if !errors.Is(err, ErrMemory) || queued > 5<<20 {
 		t.Errorf("with %d external bytes, Run returned %v, want ErrMemory by 5 MiB", queued, err)

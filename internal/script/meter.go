@@ -53,13 +53,13 @@ type meter struct {
 	began     time.Time     // first clock reading of this run, or zero
 	checked   time.Duration // time from began to the last check
 
-	charged   int    // charged to the budget; the allowance is this plus freeBytes
-	kept      int    // last measurement plus all reservations since then
-	building  int    // reserved by running native functions and not yet reachable
-	elsewhere int    // latest result of Input.ExternalBytes
-	next      uint64 // allocation count at which to measure next, or 0 if not set
-	grew      bool   // the run has retained more than idleBytes
-	sample    [1]metrics.Sample
+	charged  int    // charged to the budget; the allowance is this plus freeBytes
+	retained int    // last measurement plus all reservations since then
+	building int    // reserved by running native functions and not yet reachable
+	external int    // latest result of Input.ExternalBytes
+	next     uint64 // allocation count at which to measure next, or 0 if not set
+	grew     bool   // the run has retained more than idleBytes
+	sample   [1]metrics.Sample
 }
 
 const (
@@ -118,7 +118,7 @@ var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c
 // returns a closed channel.
 func (m *meter) Done() <-chan struct{} {
 	m.left--
-	if m.left > 0 || m.look() {
+	if m.left > 0 || m.poll() {
 		return nil
 	}
 	return closed
@@ -128,7 +128,7 @@ func (m *meter) Done() <-chan struct{} {
 // stopped.
 func (m *meter) spend(steps int) bool {
 	m.left -= steps
-	return m.left > 0 || m.look()
+	return m.left > 0 || m.poll()
 }
 
 // stop aborts the run at its next step. It does nothing if err is nil or the run has already been
@@ -158,7 +158,7 @@ func (m *meter) countSteps() {
 // afterCommand updates the meter after a command has run. It stops the run if the command exhausted
 // the quota or if Control.Stop was called.
 func (m *meter) afterCommand() {
-	m.elsewhere = m.input.elsewhere()
+	m.external = m.input.externalBytes()
 	if q := m.input.Quota; q != nil && q.Steps < 0 {
 		m.stop(ErrQuota)
 	}
@@ -169,7 +169,7 @@ func (m *meter) afterCommand() {
 
 // poll enforces the quota and performs a check if one is due. It reports whether the run may
 // continue.
-func (m *meter) look() bool {
+func (m *meter) poll() bool {
 	if m.input == nil { // the machine is still being initialized
 		return true
 	}
@@ -185,7 +185,7 @@ func (m *meter) look() bool {
 	}
 	slow := elapsed-m.checked > checkTime
 	switch q := m.input.Quota; {
-	case q != nil && q.usedUp(elapsed):
+	case q != nil && q.exhausted(elapsed):
 		m.stop(ErrQuota)
 	case slow || m.unchecked >= checkSteps:
 		m.check(slow)
@@ -218,25 +218,25 @@ func (m *meter) allocated() uint64 {
 
 // measureAt returns the estimated usage that forces a measurement. It is an eighth above the limit,
 // so that a script that stays just below the limit is not measured constantly.
-func (m *meter) most() int { return m.limit + m.limit/8 - m.elsewhere }
+func (m *meter) measureAt() int { return m.limit + m.limit/8 - m.external }
 
 // measure computes the script's actual memory usage. It stops the script if the usage exceeds the
 // limit, and otherwise adjusts the allowance. Measuring is necessary because the bytes allocated
 // since the last measurement may be garbage or may belong to other goroutines.
 func (m *meter) measure() {
 	m.vm.arena.releaseTables()
-	limit := m.limit - m.elsewhere
-	m.kept = m.building + m.vm.reachable(limit-m.building)
-	m.grew = m.grew || m.kept > idleBytes
-	if m.kept > limit {
+	limit := m.limit - m.external
+	m.retained = m.building + m.vm.reachable(limit-m.building)
+	m.grew = m.grew || m.retained > idleBytes
+	if m.retained > limit {
 		m.stop(ErrMemory)
 		return
 	}
 	// Count building twice, because a buffer briefly exists in two copies when it grows or is
 	// converted to a string. The run requires needed bytes to continue. If the budget has memory to
 	// spare, it receives ample bytes instead, so that it is measured less often.
-	needed := m.kept + m.kept/8 + m.building + freeBytes/2
-	ample := max(needed, min(4*m.kept+4*freeBytes, m.most()+m.building))
+	needed := m.retained + m.retained/8 + m.building + freeBytes/2
+	ample := max(needed, min(4*m.retained+4*freeBytes, m.measureAt()+m.building))
 	budget := m.input.Budget
 	allowance := m.charged + freeBytes
 	switch {
@@ -254,7 +254,7 @@ func (m *meter) measure() {
 		allowance = needed
 	}
 	m.charged = allowance - freeBytes
-	m.next = m.allocated() + uint64(min(allowance-m.building, m.most())-m.kept)
+	m.next = m.allocated() + uint64(min(allowance-m.building, m.measureAt())-m.retained)
 }
 
 // fits is like reserve, for callers that cannot raise an error. It returns false if the script has
@@ -266,9 +266,9 @@ func (m *meter) fits(n int) bool {
 	if n > longString {
 		m.watchClosely()
 	}
-	m.kept += n
+	m.retained += n
 	m.building += n
-	if m.kept+m.building > m.charged+freeBytes || m.kept > m.most() {
+	if m.retained+m.building > m.charged+freeBytes || m.retained > m.measureAt() {
 		m.measure()
 	}
 	return m.stopped == nil

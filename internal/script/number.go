@@ -99,9 +99,9 @@ func parseNumber(s string) (lua.LNumber, bool) {
 
 // scanNumber is resp.ScanDouble with a fast path for integers.
 func scanNumber(s string) (f float64, length int) {
-	const exactFigures = 15
+	const exactDigits = 15
 	whole := int64(0)
-	for length < min(len(s), exactFigures) && isDigit(s[length]) {
+	for length < min(len(s), exactDigits) && isDigit(s[length]) {
 		whole = 10*whole + int64(s[length]-'0')
 		length++
 	}

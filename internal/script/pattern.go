@@ -217,8 +217,8 @@ func (m *matcher) balanced(s, p int) int {
 
 // backReference matches %1 to %9 against the text of an earlier capture. A reference to a position
 // capture never matches.
-func (m *matcher) backReference(s int, figure byte) int {
-	i := int(figure) - '1'
+func (m *matcher) backReference(s int, digit byte) int {
+	i := int(digit) - '1'
 	if i < 0 || i >= len(m.captures) || m.captures[i].length == unclosed {
 		m.fail("invalid capture index")
 	}

@@ -37,11 +37,11 @@ func (q *Quota) Charge(steps int) bool {
 }
 
 // exhausted reports whether a run that has lasted for elapsed must be aborted.
-func (q *Quota) usedUp(elapsed time.Duration) bool {
+func (q *Quota) exhausted(elapsed time.Duration) bool {
 	return q.Steps < 0 || (q.Time > 0 && elapsed > q.Time)
 }
 
 // Cancel aborts the run as soon as Input.Call returns. The reply from that call is ignored.
-func (q *Quota) Cancel() { q.Steps = cancelled }
+func (q *Quota) Cancel() { q.Steps = canceled }
 
-const cancelled = math.MinInt / 2
+const canceled = math.MinInt / 2

@@ -24,7 +24,7 @@ func runWithQuota(t *testing.T, e *Engine, source string, in Input) {
 	}
 }
 
-func TestQuota_EndsAnyLongRun(t *testing.T) {
+func TestQuota_AbortsAnyLongRun(t *testing.T) {
 	const prefix = "local s, t = ('a'):rep(2e4), {} for i = 1, 200 do t[i] = -i end "
 	e := New(Options{})
 	if err := e.Run(&resp.Writer{}, load(t, e, prefix), Input{Quota: &Quota{Steps: 3000}}); err != nil {
@@ -52,14 +52,14 @@ func TestQuota_EndsAnyLongRun(t *testing.T) {
 	} {
 		quota := &Quota{Steps: 3000}
 		runWithQuota(t, e, prefix+source, Input{Quota: quota, Call: echo})
-		if quota.Steps <= cancelled {
+		if quota.Steps <= canceled {
 			t.Errorf("%s: the quota was canceled, want it exhausted", source)
 		}
 	}
 	runWithQuota(t, e, "while true do end", Input{Quota: &Quota{Steps: 1 << 30, Time: time.Microsecond}})
 }
 
-func TestQuota_CommandEndsTheRunImmediately(t *testing.T) {
+func TestQuota_CommandAbortsTheRunImmediately(t *testing.T) {
 	e := New(Options{})
 	for _, source := range []string{
 		"return redis.call('A')",
@@ -80,9 +80,9 @@ func TestQuota_CommandEndsTheRunImmediately(t *testing.T) {
 				}
 				return dst
 			}})
-			if calls != 1 || (quota.Steps <= cancelled) != cancel {
+			if calls != 1 || (quota.Steps <= canceled) != cancel {
 				t.Errorf("%s: got %d calls and canceled = %v, want 1 and %v",
-					source, calls, quota.Steps <= cancelled, cancel)
+					source, calls, quota.Steps <= canceled, cancel)
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func sameReply(a, b string) bool {
 	return a == b || address.ReplaceAllString(a, "$1") == address.ReplaceAllString(b, "$1")
 }
 
-func TestScripts_GiveRedisReplies(t *testing.T) {
+func TestScripts_MatchRecordedRedisReplies(t *testing.T) {
 	e := New(Options{})
 	records := readRecords(t)
 	if len(records) < 300 {

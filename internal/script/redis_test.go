@@ -97,7 +97,7 @@ var update = flag.Bool("update", false, "write the server's replies to testdata/
 
 // TestRecords_MatchRedis checks the replies in testdata/recorded.tsv against a real Redis. With
 // -update, it rewrites the file instead.
-func TestRecords_AreTrue(t *testing.T) {
+func TestRecords_MatchRedis(t *testing.T) {
 	b := newBench(t, 2)
 	if version := b.redis.Do("EVAL", "return redis.REDIS_VERSION", "0"); !strings.Contains(version, "7.2.") {
 		t.Skipf("the replies were recorded with Redis 7.2, but the server's version is %q", version)
@@ -144,7 +144,7 @@ var plain = regexp.MustCompile(`\$\d+\r\n|[-\r\n ]`)
 // longer run, use:
 //
 //	go test -tags redis -run Expressions -rapid.checks 10000
-func TestExpressions_GiveTheResultsOfRedis(t *testing.T) { newBench(t, 2).compareExpressions(t) }
+func TestExpressions_MatchRedis(t *testing.T) { newBench(t, 2).compareExpressions(t) }
 
 func (b *bench) compareExpressions(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(kinds)) {
@@ -166,7 +166,7 @@ func (b *bench) compareExpressions(t *testing.T) {
 
 // TestPrograms_MatchRedis runs generated scripts that issue commands, and compares both their
 // replies and the resulting data with Redis.
-func TestPrograms_GiveTheResultsOfRedis(t *testing.T) {
+func TestPrograms_MatchRedis(t *testing.T) {
 	for version := 2; version <= 3; version++ {
 		b := newBench(t, version)
 		b.comparePrograms(t, b.data[version])

@@ -98,7 +98,7 @@ func (vm *machine) begin(s *Script, in *Input) {
 	vm.compiled = 0
 	vm.position = "=[C]:-1"
 	vm.meter.start(&vm.input, s.chunk)
-	vm.meter.elsewhere = in.elsewhere()
+	vm.meter.external = in.externalBytes()
 }
 
 // listBytes returns the memory that fill needs to store values.

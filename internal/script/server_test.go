@@ -15,6 +15,6 @@ var nodes = flag.Int("nodes", 1, "number of nodes; if more than 1, test the clie
 
 // TestServer_MatchesRedis runs the generated scripts against a complete server. In a cluster, the
 // keys a, b and c belong to three different partitions, and the scripts use c without declaring it.
-func TestServer_GivesTheResultsOfRedis(t *testing.T) {
+func TestServer_MatchesRedis(t *testing.T) {
 	script.CompareServer(t, inprocess.OneServer(t, *nodes))
 }

@@ -40,7 +40,7 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 		return assignment(s)
 	case *ast.LocalAssignStmt:
 		r.exprs(s.Exprs)
-		hideFromItsValue(s)
+		hideFromInitializer(s)
 	case *ast.FuncCallStmt:
 		r.replace(&s.Expr)
 	case *ast.DoBlockStmt:
@@ -138,10 +138,10 @@ func assignment(s *ast.AssignStmt) ast.Stmt {
 	return &b.DoBlockStmt
 }
 
-// hideFromItsValue prevents "local f = function" from being compiled as "local function f", in
+// hideFromInitializer prevents "local f = function" from being compiled as "local function f", in
 // which the body can see f. The two forms can be distinguished because the parser sets the last
 // line only for the second one.
-func hideFromItsValue(s *ast.LocalAssignStmt) {
+func hideFromInitializer(s *ast.LocalAssignStmt) {
 	if len(s.Exprs) != 1 || s.LastLine() != 0 {
 		return
 	}

@@ -136,13 +136,13 @@ func (vm *machine) seal(content *lua.LTable) *lua.LTable {
 	facade := vm.state.CreateTable(0, 0)
 	meta := vm.state.CreateTable(0, 2)
 	meta.RawSetString("__index", content)
-	meta.RawSetString("__newindex", native(refuseChange))
+	meta.RawSetString("__newindex", native(rejectChange))
 	facade.Metatable = meta
 	vm.sealed[facade] = content
 	return facade
 }
 
-func refuseChange(L thread) int {
+func rejectChange(L thread) int {
 	L.fail(readOnly)
 	return 0
 }

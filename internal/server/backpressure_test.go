@@ -19,7 +19,7 @@ import (
 
 // A few kilobytes of pipelined reads request about a gigabyte of output. The session must pause
 // when its output buffer fills up, and resume as the output is drained.
-func TestBackpressure_LittleInputCannotAskForUnboundedOutput(t *testing.T) {
+func TestBackpressure_SmallInputCannotCauseUnboundedOutput(t *testing.T) {
 	const size, gets = 512 << 10, 2000
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +106,7 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 
 // A client whose input always happens to be split in the middle of a command is still making
 // progress, so the frame timeout must not disconnect it.
-func TestBackpressure_StreamThatNeverPausesIsNotCutOff(t *testing.T) {
+func TestBackpressure_ContinuousInputIsNotDisconnected(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.FrameTimeout = 30 * time.Second }})
 	c := h.Connect()
 	c.Exchange("PI")
@@ -127,15 +127,15 @@ func TestBackpressure_StreamThatNeverPausesIsNotCutOff(t *testing.T) {
 // slowFrontEnd simulates a slow command by calling beforeConsume before it executes its input.
 type slowFrontEnd struct {
 	session.FrontEnd
-	meanwhile func()
+	beforeConsume func()
 }
 
 func (f slowFrontEnd) Consume(data []byte) int {
-	f.meanwhile()
+	f.beforeConsume()
 	return f.FrontEnd.Consume(data)
 }
 
-func TestFrameTimeout_DoesNotCountTheWorkOfTheServer(t *testing.T) {
+func TestFrameTimeout_ExcludesServerProcessingTime(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) {
 		c.FrameTimeout = 30 * time.Second
 		c.IdleTimeout = 40 * time.Second
@@ -161,7 +161,7 @@ func TestFrameTimeout_DoesNotCountTheWorkOfTheServer(t *testing.T) {
 // The applier delivers pending replies to the session in any order. A reply that the applier has
 // written but not yet delivered still belongs to the applier, so the session must neither send it
 // nor reuse it.
-func TestBackpressure_WaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
+func TestBackpressure_PendingReplyIsNotReusedBeforeDelivery(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	c.Try("SET a 1", "SET b 2", "SET c 3")
@@ -183,8 +183,8 @@ func TestBackpressure_WaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
 
 // After a protocol error, a session must finish the commands that it has already started, and must
 // not accept any more.
-func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
-	h := guarded(t, harness.Options{})
+func TestBackpressure_LoginReplyIsSentBeforeAProtocolError(t *testing.T) {
+	h := newAuthHarness(t, harness.Options{})
 	c := h.Connect()
 	resptest.Check(t, c.Exchange("AUTH root root\r\n*1\r\nx"), "+OK", "-ERR Protocol error: expected '$', got 'x'")
 	if !(&session.Connection{Session: c.Session}).State().Over() || c.Session.Queue.Open != 0 {
@@ -192,7 +192,7 @@ func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 	}
 }
 
-func TestNativeCommand_WhoseReplyExceedsAFrameGetsAnError(t *testing.T) {
+func TestNativeCommand_FailsIfReplyExceedsFrameLimit(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Connect().SetLarge("k", 600<<10)
 	h.Server.Limits.MaxFrame = 1 << 20

@@ -50,7 +50,7 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 
 // A blocked client that has disconnected must not consume an element. The element goes to the next
 // blocked client instead.
-func TestBLPop_ElementIsNotRemovedForAClientThatIsGone(t *testing.T) {
+func TestBLPop_DisconnectedClientDoesNotConsumeAnElement(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		gone := dialRESP(h)
 		next := dialRESP(h)
@@ -68,7 +68,7 @@ func TestBLPop_ElementIsNotRemovedForAClientThatIsGone(t *testing.T) {
 
 // Several workers pop concurrently from two lists with different blocking commands. Each element
 // must be delivered to exactly one of them.
-func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
+func TestBLPop_EveryElementIsDeliveredOnce(t *testing.T) {
 	t.Parallel()
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		pops := []string{"BLPOP q1 q2 0", "BRPOP q2 q1 0", "BLMPOP 0 2 q2 q1 LEFT", "BLPOP q2 0.001"}
@@ -113,7 +113,7 @@ func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
 	})
 }
 
-func TestBLPop_ServerThatStopsReleasesBlockedClients(t *testing.T) {
+func TestBLPop_ShutdownReleasesBlockedClients(t *testing.T) {
 	t.Parallel()
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})
@@ -128,7 +128,7 @@ func TestBLPop_ServerThatStopsReleasesBlockedClients(t *testing.T) {
 	})
 }
 
-func TestRetry_OfACommandThatFindsTheNodeBusyIsShownOnce(t *testing.T) {
+func TestRetry_AppearsOnlyOnceInMonitor(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	busy := h.InjectBusyLog()
 	listen(h, "streams")
@@ -136,11 +136,11 @@ func TestRetry_OfACommandThatFindsTheNodeBusyIsShownOnce(t *testing.T) {
 	c := dialRESP(h)
 	monitor.Want("+OK", "MONITOR")
 
-	busy.Refusals.Store(5)
+	busy.Rejections.Store(5)
 	c.Want("+OK", "SET k v")
 	c.Want("v", "GET k")
 	monitor.WantNext(resptest.Contains(`"SET" "k" "v"`), resptest.Contains(`"GET" "k"`))
-	if left := busy.Refusals.Load(); left > 0 {
+	if left := busy.Rejections.Load(); left > 0 {
 		t.Errorf("%d injected rejections were not triggered, want 0", left)
 	}
 }
@@ -148,7 +148,7 @@ func TestRetry_OfACommandThatFindsTheNodeBusyIsShownOnce(t *testing.T) {
 // busyEngine rejects a set number of requests, like a proxy whose queues are full.
 type busyEngine struct {
 	request.Engine
-	refusals atomic.Int32
+	rejections atomic.Int32
 }
 
 func (e *busyEngine) Connect(c request.Client) request.LocalBackend {
@@ -161,7 +161,7 @@ type busyBackend struct {
 }
 
 func (b *busyBackend) Execute(r *request.Request, out *request.Reply) (pending bool) {
-	if b.engine.refusals.Add(-1) >= 0 {
+	if b.engine.rejections.Add(-1) >= 0 {
 		out.Err = request.ErrKeyReserved
 		return false
 	}
@@ -191,9 +191,9 @@ func TestBLPop_DoesNotTimeOutWhileItsBackendIsBusy(t *testing.T) {
 	listen(h, "streams")
 	c := dialRESP(h)
 	c.Want(1, "RPUSH q a")
-	busy.refusals.Store(30) // stay busy for much longer than the timeout
+	busy.rejections.Store(30) // stay busy for much longer than the timeout
 	c.Want([]any{"q", "a"}, "BLPOP q 0.001")
-	if left := busy.refusals.Load(); left > 0 {
+	if left := busy.rejections.Load(); left > 0 {
 		t.Errorf("%d injected rejections were not triggered, want 0", left)
 	}
 }

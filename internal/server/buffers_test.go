@@ -30,7 +30,7 @@ func smallBuffers() harness.Options {
 
 // One connection accumulates memory in various ways until it reaches buffer-limit. It must receive
 // an error, other connections must keep working, and all of its memory must be released afterward.
-func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
+func TestBufferLimit_RejectsAConnectionThatBuffersTooMuch(t *testing.T) {
 	word := strings.Repeat("x", 30<<10)
 	for name, test := range map[string]struct{ first, again string }{
 		"transaction":                 {"MULTI\r\n", resptest.Command("SET", "k", word)},
@@ -163,10 +163,10 @@ func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
 	for n.Session.Memory.Needed() < n.Session.Memory.Charged {
 		large.Charge(1)
 	}
-	for size, refused := range map[int]bool{100: false, 10 << 10: true} {
+	for size, rejected := range map[int]bool{100: false, 10 << 10: true} {
 		n.Session.Input(harness.Frame(1, wire.OpPing, 0, make([]byte, size)))
-		if got := n.Take(); got == "" || strings.Contains(got, request.ErrBuffersFull.Text) != refused {
-			t.Errorf("ping of %d bytes = %.100q, want rejected = %v", size, got, refused)
+		if got := n.Take(); got == "" || strings.Contains(got, request.ErrBuffersFull.Text) != rejected {
+			t.Errorf("ping of %d bytes = %.100q, want rejected = %v", size, got, rejected)
 		}
 	}
 }
@@ -181,7 +181,7 @@ func TestBufferLimit_CountsTheFirstPartOfACommand(t *testing.T) {
 	}
 }
 
-func TestWait_KeepsNoJobAfterItsReply(t *testing.T) {
+func TestWait_ReleasesItsJobAfterReplying(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Do(`EVAL "return string.rep('x', 100000)" 0`)
 	if c.Session.Queue.Free == nil {
@@ -197,7 +197,7 @@ func TestWait_KeepsNoJobAfterItsReply(t *testing.T) {
 
 // Even when subscriptions and connections have exhausted the pool, existing clients must be able to
 // run requests and an operator must be able to connect.
-func TestPool_LeavesRoomForRequestsAndOperators(t *testing.T) {
+func TestPool_ReservesMemoryForRequestsAndOperators(t *testing.T) {
 	h := harness.New(t, smallBuffers())
 	listen(h, "streams")
 	hog := h.Connect()

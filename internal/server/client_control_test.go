@@ -13,7 +13,7 @@ import (
 )
 
 // The expected error messages are taken from Redis 7.4.
-func TestClientControl_AnswersAsRedisDoes(t *testing.T) {
+func TestClientControl_RepliesMatchRedis(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("-ERR No such client", "CLIENT KILL 1.1.1.1:1")
 	c.Want(0, "CLIENT KILL ID 99999")
@@ -51,7 +51,7 @@ func TestClientKill_DisconnectsTheClient(t *testing.T) {
 	})
 }
 
-func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
+func TestMonitor_ShowsCommandsFromOtherClients(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	watching := h.Connect()
 	other := h.Connect()

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestClientList_TakesTheFiltersOfValkey(t *testing.T) {
+func TestClientList_SupportsValkeyFilters(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Connect().DoAll("CLIENT SETNAME idle", "CLIENT SETINFO lib-name x", "CLIENT CAPA other redirect")
 	h.Clock.Advance(time.Minute)
@@ -48,7 +48,7 @@ func TestClientList_TakesTheFiltersOfValkey(t *testing.T) {
 	c.Want(1, "CLIENT KILL ID 1 2 NOT-NAME idle")
 }
 
-func TestShutdown_SafeKeepsTheMajorities(t *testing.T) {
+func TestShutdown_SafeFailsIfAQuorumWouldBeLost(t *testing.T) {
 	stopped := false
 	h, p := harness.NewWithPeer(t, harness.Options{Server: func(o *server.Options) {
 		withProxy(t, o)

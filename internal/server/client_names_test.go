@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestClientSetName_RemembersOnlyValidNames(t *testing.T) {
+func TestClientSetName_AcceptsOnlyValidNames(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want(nil, "CLIENT GETNAME")
 	c.Want("+OK", "CLIENT SETNAME me")
@@ -24,7 +24,7 @@ func TestClientSetName_RemembersOnlyValidNames(t *testing.T) {
 	c.Want(resptest.Contains(" lib-name=lib lib-ver=1 "), "CLIENT INFO")
 }
 
-func TestAuth_TakesAPasswordAndAnOptionalName(t *testing.T) {
+func TestAuth_AcceptsAPasswordAndAnOptionalUsername(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("+OK", "ACL SETUSER ann on >hers +@all")
 	c.Want("+OK", "ACL SETUSER default >secret")

@@ -23,7 +23,7 @@ import (
 // This is the model-based pipeline test for a node with peers, where writes commit and read
 // barriers complete at random times. The replies must be the same as if the commands had been
 // executed one at a time.
-func TestCluster_PipelinesOnANodeWithPeersAreAnsweredAsIfOneByOne(t *testing.T) {
+func TestCluster_PipelinesMatchSequentialExecution(t *testing.T) {
 	for _, ballast := range []int{0, harness.PrefetchBytes} { // the ballast enables prefetching for reads
 		t.Run(fmt.Sprint("ballast=", ballast), func(t *testing.T) { pipelinesWithPeers(t, ballast) })
 	}
@@ -88,7 +88,7 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 
 // Reads that were waiting for the same barrier must not all execute as soon as it completes. They
 // are executed one at a time, as space for their replies becomes available.
-func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
+func TestCluster_WaitingReadsCannotCauseUnboundedOutput(t *testing.T) {
 	const size, gets = 512 << 10, 500
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -131,7 +131,7 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 	}
 }
 
-func TestRedirections_AreThoseOfRedis(t *testing.T) {
+func TestRedirections_MatchRedis(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	here := h.KeyIn(0)
@@ -171,7 +171,7 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	}
 }
 
-func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
+func TestReadLevel_IsSetPerConnection(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.SetLeader("10.0.0.2:7000", 1)
 	p.Change(func() { p.NoReplica[2] = true })

@@ -19,7 +19,7 @@ func logEntry(id, amount any, command ...any) []any {
 	return []any{id, harness.StartUnix, amount, command, "127.0.0.1:4000", ""}
 }
 
-func TestCommandLog_HasLargeRequestsAndRepliesOnce(t *testing.T) {
+func TestCommandLog_RecordsLargeRequestsAndRepliesOnce(t *testing.T) {
 	value := strings.Repeat("v", 100_000)
 	requestBytes := len(resptest.Command("SET k", value))
 	replyBytes := len(resptest.Bulk(value))
@@ -83,7 +83,7 @@ func hotKeysReport(c *harness.Conn) map[string]string {
 	return fields
 }
 
-func TestHotKeysCommand_AddsUpBytesByKeyUntilItsTimeIsOver(t *testing.T) {
+func TestHotKeysCommand_SumsBytesPerKeyForTheDuration(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
 	c.DoAll("GET before", "HOTKEYS START METRICS 1 NET COUNT 3 DURATION 10")
@@ -134,7 +134,7 @@ func TestHotKeysCommand_CountsDeferredCommandsOfTheChosenSlots(t *testing.T) {
 	}
 }
 
-func TestInfo_KeySizesAreThoseOfRedis(t *testing.T) {
+func TestInfo_KeySizesMatchRedis(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.DoAll(`SET e ""`, "MSET a 1 b 2", "SETRANGE r 5000 x", "SADD s a b c d e", "XADD x * a b")
 	c.DoAll("SELECT 2", "RPUSH l"+strings.Repeat(" e", 2000))
@@ -148,7 +148,7 @@ func TestInfo_KeySizesAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-func TestInfo_HasWhatExportersAndLibrariesLookFor(t *testing.T) {
+func TestInfo_IncludesFieldsUsedByExportersAndLibraries(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
 	set := &h.Server.Counters.Commands[h.Server.Commands.Find("set").ID]
@@ -170,7 +170,7 @@ func TestInfo_HasWhatExportersAndLibrariesLookFor(t *testing.T) {
 	}
 }
 
-func TestInfo_HasTheFieldsThatDashboardsRead(t *testing.T) {
+func TestInfo_IncludesFieldsUsedByDashboards(t *testing.T) {
 	info := harness.New(t, harness.Options{}).Connect().Do("INFO")
 	for program, fields := range map[string]string{
 		"Sidekiq": "redis_version uptime_in_days connected_clients used_memory_human used_memory_peak_human maxmemory_policy",

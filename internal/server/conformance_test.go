@@ -18,7 +18,7 @@ import (
 
 // This test runs the conformance cases from package types through real sessions, in both RESP2 and
 // RESP3, under every persistence policy.
-func TestConformance_SessionsAnswerAsRedisDoes(t *testing.T) {
+func TestConformance_SessionRepliesMatchRedis(t *testing.T) {
 	t.Parallel()
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {

@@ -48,7 +48,7 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 
 // Large writes fill the log's queue. On a single node, the session must drain the queue and
 // continue instead of rejecting a write. This applies to both protocols.
-func TestDurability_FullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
+func TestDurability_SingleNodeAcceptsWritesWhenLogQueueIsFull(t *testing.T) {
 	// Use large segments, because the next segment might not be ready in time.
 	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.EverySec, SegmentBytes: 64 << 20})
 	c := h.ConnectNative()

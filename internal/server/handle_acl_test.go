@@ -12,8 +12,8 @@ import (
 )
 
 // The expected error messages are taken from Redis 7.4.
-func TestACL_AnswersItsSubcommands(t *testing.T) {
-	h := guarded(t, harness.Options{})
+func TestACL_SubcommandsMatchRedis(t *testing.T) {
+	h := newAuthHarness(t, harness.Options{})
 	shop := h.Connect()
 	c := h.Connect()
 	shop.Want("-WRONGPASS...", "AUTH shop wrong")
@@ -57,7 +57,7 @@ func TestACL_AnswersItsSubcommands(t *testing.T) {
 
 func TestACL_ChangesUsers(t *testing.T) {
 	t.Parallel()
-	h := guarded(t, harness.Options{})
+	h := newAuthHarness(t, harness.Options{})
 	c := h.Connect()
 	bob := h.Connect()
 	c.Do("AUTH root root")
@@ -86,7 +86,7 @@ func TestACL_ChangesUsers(t *testing.T) {
 	bob.Want("-NOAUTH...", "GET a1")
 }
 
-func TestACLLog_SaysWhereACommandWasRefused(t *testing.T) {
+func TestACLLog_RecordsTheContextOfADenial(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	root := h.Connect()
 	c := h.Connect()
@@ -113,7 +113,7 @@ func TestACLLog_SaysWhereACommandWasRefused(t *testing.T) {
 	}
 }
 
-func TestSetUser_EndsTheSubscribersThatLoseAChannel(t *testing.T) {
+func TestSetUser_DisconnectsSubscribersThatLoseAChannel(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	root := h.Connect()
 	keeps := h.Connect()
@@ -148,7 +148,7 @@ func TestRequirePass_LocksOutNewConnectionsOnly(t *testing.T) {
 	resptest.Check(t, old.Do(`CONFIG SET requirepass ""`)+waiting.Do("PING"), "+OK", "+PONG")
 }
 
-func TestSubkeyEvents_NeedTheRightToReadTheKey(t *testing.T) {
+func TestSubkeyEvents_RequireReadPermissionOnTheKey(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	root := h.Connect()
 	c := h.Connect()

@@ -85,7 +85,7 @@ func rewriteUsers(h *harness.Harness, name, rest string) {
 
 // newAuthHarness returns a harness whose server requires authentication as one of the users from
 // testUsers.
-func guarded(t *testing.T, o harness.Options) *harness.Harness {
+func newAuthHarness(t *testing.T, o harness.Options) *harness.Harness {
 	users, path := testUsers(t)
 	o.Server = func(so *server.Options) { so.UserManager = users }
 	h := harness.New(t, o)
@@ -94,7 +94,7 @@ func guarded(t *testing.T, o harness.Options) *harness.Harness {
 }
 
 func TestAuth_OnlyAuthenticationIsServedBeforeAuthentication(t *testing.T) {
-	h := guarded(t, harness.Options{})
+	h := newAuthHarness(t, harness.Options{})
 	for _, command := range []string{"GET a", "SET a 1", "INFO", "CONFIG GET *", "CLIENT LIST", "COMMAND",
 		"KEYS *", "SHUTDOWN", "PING", "CLUSTER SLOTS", "FLUSHALL", "HELLO 3"} {
 		if got := h.Connect().Do(command); !strings.HasPrefix(got, "-NOAUTH ") {
@@ -105,7 +105,7 @@ func TestAuth_OnlyAuthenticationIsServedBeforeAuthentication(t *testing.T) {
 }
 
 func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
-	h := guarded(t, harness.Options{})
+	h := newAuthHarness(t, harness.Options{})
 	for name, input := range map[string]string{
 		"11 arguments":            "*11\r\n",
 		"an argument over 16 KiB": "*2\r\n$4\r\nAUTH\r\n$16385\r\n",
@@ -128,10 +128,10 @@ func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
 	}
 }
 
-func TestAuth_OpensWhatTheRoleAllows(t *testing.T) {
+func TestAuth_GrantsTheUsersPermissions(t *testing.T) {
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
-			h := guarded(t, o)
+			h := newAuthHarness(t, o)
 			as := func(user string) *harness.Conn {
 				c := h.Connect()
 				// Send both commands in one write, to check that the command after AUTH waits for
@@ -163,8 +163,8 @@ func TestAuth_OpensWhatTheRoleAllows(t *testing.T) {
 	}
 }
 
-func TestAuth_WrongPasswordsAreRefusedAndLimited(t *testing.T) {
-	h := guarded(t, harness.Options{Settings: func(c *config.Server) { c.AuthFailuresPerMinute = 5 }})
+func TestAuth_WrongPasswordsAreRejectedAndRateLimited(t *testing.T) {
+	h := newAuthHarness(t, harness.Options{Settings: func(c *config.Server) { c.AuthFailuresPerMinute = 5 }})
 	limited := 0
 	for i := range 10 {
 		switch got := h.Connect().Do(fmt.Sprintf("AUTH root wrong-%d", i)); {
@@ -186,7 +186,7 @@ func TestAuth_WrongPasswordsAreRefusedAndLimited(t *testing.T) {
 
 // A client that keeps retrying the same outdated password must not trigger a lockout. Guessing
 // different passwords must, and the lockout is logged once without revealing the passwords.
-func TestAuth_StalePasswordLocksNobodyOutAndALockoutIsReported(t *testing.T) {
+func TestAuth_OnlyDistinctWrongPasswordsCauseALockout(t *testing.T) {
 	var log strings.Builder
 	users, _ := testUsers(t)
 	h := harness.New(t, harness.Options{
@@ -217,7 +217,7 @@ func TestAuth_StalePasswordLocksNobodyOutAndALockoutIsReported(t *testing.T) {
 }
 
 func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
-	h := guarded(t, harness.Options{})
+	h := newAuthHarness(t, harness.Options{})
 	for password, want := range map[string]wire.Status{"root": wire.OK, "wrong": wire.Unauthenticated} {
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root",
 			Password: password}
@@ -254,11 +254,11 @@ func reaped(h *harness.Harness, c *harness.Conn, after time.Duration) string {
 	return ""
 }
 
-func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
-	h := guarded(t, harness.Options{})
+func TestHandshakeTimeout_IsPausedDuringThePasswordCheck(t *testing.T) {
+	h := newAuthHarness(t, harness.Options{})
 	checking := make(chan struct{})
-	goOn := make(chan struct{})
-	hold := sync.OnceFunc(func() { close(checking); <-goOn })
+	resume := make(chan struct{})
+	hold := sync.OnceFunc(func() { close(checking); <-resume })
 	var armed atomic.Bool
 	// Every password check reads this clock, which lets the test block the check.
 	h.Server.LoginLimiter = auth.NewLimiter(10, func() time.Time {
@@ -274,7 +274,7 @@ func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
 	if got := reaped(h, c, 20*time.Second); got != "" {
 		t.Errorf("closed with reason %s during the password check, want it to stay open", got)
 	}
-	close(goOn)
+	close(resume)
 	c.Settle()
 	if got := reaped(h, c, 4*time.Second); got != "" {
 		t.Errorf("closed with reason %s 4s after the password check, want it to stay open", got)
@@ -284,8 +284,8 @@ func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
 	}
 }
 
-func TestLimits_SlowPeersAreCutOff(t *testing.T) {
-	h := guarded(t, harness.Options{Settings: func(c *config.Server) { c.IdleTimeout = time.Hour }})
+func TestLimits_SlowClientsAreDisconnected(t *testing.T) {
+	h := newAuthHarness(t, harness.Options{Settings: func(c *config.Server) { c.IdleTimeout = time.Hour }})
 	silent := h.Connect()
 	if got := reaped(h, silent, 4*time.Second); got != "" {
 		t.Errorf("closed with reason %s after 4s, want it to stay open", got)
@@ -318,7 +318,7 @@ func TestLimits_SlowPeersAreCutOff(t *testing.T) {
 // This test covers the three limits on unread replies. When all clients together exceed
 // buffer-limit, only a stalled client with a large backlog is closed. A single client is closed
 // when it exceeds output-limit, or when it reads nothing until the write timeout expires.
-func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
+func TestLimits_UnreadRepliesAreBounded(t *testing.T) {
 	const mib = 1 << 20
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 10*mib, 15*mib }})
 	a := h.Connect()
@@ -366,7 +366,7 @@ func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	}
 }
 
-func TestLimits_ConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
+func TestLimits_ConnectionsAreLimitedInTotalAndPerAddress(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MaxConnections, c.MaxConnectionsPerAddress = 5, 3 }})
 	var open []*harness.Conn
 	for range 3 {
@@ -382,7 +382,7 @@ func TestLimits_ConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
 	}
 }
 
-func TestLimits_NativeFramesPastTheLimitEndTheConnection(t *testing.T) {
+func TestLimits_OversizedNativeFrameClosesTheConnection(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 	c.Exchange(string(hello.Append(nil)))
@@ -400,7 +400,7 @@ func TestLimits_NativeFramesPastTheLimitEndTheConnection(t *testing.T) {
 	}
 }
 
-func TestValueLimit_AdmitsValuesUpToItAndNoLarger(t *testing.T) {
+func TestValueLimit_RejectsOnlyLargerValues(t *testing.T) {
 	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always,
 		Settings: func(c *config.Server) { c.MaxValueBytes = 256 << 10 }})
 	for _, size := range []int{0, 1, 256<<10 - 1, 256 << 10} {

@@ -46,7 +46,7 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 	}
 }
 
-func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
+func TestSlowCommands_KeepsTheMostRecent(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	slowKept := h.Server.Live.Current().SlowKept
 	for i := range slowKept + 5 {

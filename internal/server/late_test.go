@@ -24,7 +24,7 @@ func seconds(h *harness.Harness, command string) (float64, uint64) {
 	return 0, 0
 }
 
-func TestLatency_OfAWriteIncludesTheDisk(t *testing.T) {
+func TestLatency_IncludesTheDiskWaitOfAWrite(t *testing.T) {
 	const stalled = 30 * time.Millisecond
 	disk := harness.NewStallingDisk()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
@@ -53,7 +53,7 @@ func TestLatency_OfAWriteIncludesTheDisk(t *testing.T) {
 	}
 }
 
-func TestLatency_CommandsOfTheConsoleAreNotPartOfTheLoad(t *testing.T) {
+func TestLatency_ExcludesConsoleCommands(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	listen(h, "loops")
 	here, there := net.Pipe()

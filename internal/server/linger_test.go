@@ -36,7 +36,7 @@ func keepSending(conn net.Conn, text string) {
 
 // Closing a socket while the client is still sending causes a TCP reset, which would discard the
 // final error before the client reads it. The server must linger to avoid that.
-func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
+func TestLinger_ClientCanReadTheFinalReply(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MaxConnections = 1 }})
 		listen(h, driver)
@@ -83,7 +83,7 @@ func withTLS(t *testing.T) func(*server.Options) {
 	}
 }
 
-func TestLinger_ClientCanReadWhyItsConnectionEndsOverTLS(t *testing.T) {
+func TestLinger_ClientCanReadTheFinalReplyOverTLS(t *testing.T) {
 	h := harness.New(t, harness.Options{Server: withTLS(t)})
 	listen(h, "")
 	conn := tls.Client(dial(h), &tls.Config{InsecureSkipVerify: true})
@@ -97,7 +97,7 @@ func TestLinger_ClientCanReadWhyItsConnectionEndsOverTLS(t *testing.T) {
 
 // The server shuts down while every client has commands in flight. Each client must receive a reply
 // for every command that was executed, followed by a clean EOF.
-func TestStop_LosesNoReply(t *testing.T) {
+func TestStop_DoesNotLoseReplies(t *testing.T) {
 	const clients, batch, batches = 16, 50, 4
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})

@@ -60,7 +60,7 @@ func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 
 // One client keeps writing a key while another migrates it. Once the key is gone from the source,
 // the target must hold the last write that the source acknowledged.
-func TestMigrate_LosesNoWriteOfOtherClients(t *testing.T) {
+func TestMigrate_DoesNotLoseConcurrentWrites(t *testing.T) {
 	t.Parallel()
 	from := harness.New(t, harness.Options{})
 	to := harness.New(t, harness.Options{})

@@ -283,7 +283,7 @@ func appendCommand(dst []byte, args []string, line bool) []byte {
 // This test sends random pipelines split at random points, while completed writes are delivered and
 // output is drained at random times. The replies must match the model, which executes the commands
 // one at a time.
-func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
+func TestPipelines_MatchSequentialExecution(t *testing.T) {
 	for name, o := range harness.Policies() {
 		for _, ballast := range []int{0, harness.PrefetchBytes} { // the ballast enables prefetching
 			t.Run(fmt.Sprint(name, "/ballast=", ballast), func(t *testing.T) {

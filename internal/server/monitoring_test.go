@@ -21,7 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestSlowLog_HasTheWordsOfRequests(t *testing.T) {
+func TestSlowLog_RecordsCommandArguments(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
 	long := strings.Repeat("v", 130)
@@ -72,7 +72,7 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 }
 
 // The expected messages and reply formats are taken from Redis 7.4.
-func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
+func TestMonitoringCommands_MatchRedis(t *testing.T) {
 	// run runs a subtest on a new node that has already recorded two slow commands.
 	run := func(name string, test func(c *harness.Conn)) {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +144,7 @@ func TestWaitAOF_WaitsForTheDisk(t *testing.T) {
 	})
 }
 
-func TestMigrate_ShowsItsLoginInNoLogAndToNoMonitor(t *testing.T) {
+func TestMigrate_RedactsCredentialsInLogsAndMonitor(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	monitor := h.Connect()
 	c := h.Connect()

@@ -29,14 +29,14 @@ func backup(c *harness.Conn, flags uint8, b wire.BackupBody) (wire.Response, wir
 
 // backupAll downloads a partition's backup file in pieces of at most maxPiece bytes, and returns
 // the keys and values in it.
-func backupAll(c *harness.Conn, token uint64, partition int, most uint32) map[string]string {
+func backupAll(c *harness.Conn, token uint64, partition int, maxPiece uint32) map[string]string {
 	t := c.T
 	t.Helper()
 	var all []byte
-	b := wire.BackupBody{Partition: uint32(partition), Token: token, Most: most}
+	b := wire.BackupBody{Partition: uint32(partition), Token: token, MaxBytes: maxPiece}
 	for {
 		r, piece := backup(c, 0, b)
-		if r.Status != wire.OK || (most > 0 && len(piece.Data) > int(most)) {
+		if r.Status != wire.OK || (maxPiece > 0 && len(piece.Data) > int(maxPiece)) {
 			t.Fatalf("BACKUP returned %v %.100q with %d bytes, want OK and a piece within the size limit",
 				r.Status, r.Body, len(piece.Data))
 		}
@@ -72,7 +72,7 @@ func backupAll(c *harness.Conn, token uint64, partition int, most uint32) map[st
 	return entries
 }
 
-func TestNativeBackups_HoldWhatWasAcknowledged(t *testing.T) {
+func TestNativeBackups_ContainAllAcknowledgedWrites(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		want := map[string]string{}
 		for i := range 300 {
@@ -96,7 +96,7 @@ func TestNativeBackups_HoldWhatWasAcknowledged(t *testing.T) {
 	})
 }
 
-func TestNativeBackups_AreRefusedWithAReason(t *testing.T) {
+func TestNativeBackups_RejectInvalidRequests(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		r, _ := backup(c, 0, wire.BackupBody{Partition: 8})
 		harness.WantReply(t, "no such partition", r, wire.InvalidArgument, "")

@@ -14,7 +14,7 @@ import (
 // A request for a partition that another node leads must be rejected with the leader's address. If
 // the client routed the request with an outdated topology, the reply must also carry the current
 // epoch.
-func TestNative_RefusalsTellWhereToGo(t *testing.T) {
+func TestNative_RejectionsIncludeRoutingHints(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.SetTopology(threeNodes(8))
 	h.Server.Native().RefreshEpoch()
@@ -109,8 +109,8 @@ func TestNative_RunsRedisCommands(t *testing.T) {
 	})
 }
 
-func TestNative_CommandsAreHeldToTheUsersRights(t *testing.T) {
-	h := guarded(t, harness.Options{})
+func TestNative_CommandsEnforceUserPermissions(t *testing.T) {
+	h := newAuthHarness(t, harness.Options{})
 	c := h.Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "viewer",
 		Password: "viewer"}

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestNative_AnswersServerOperations(t *testing.T) {
+func TestNative_HandlesServerOperations(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		c.Put("k", "v")
 		harness.WantReply(t, "PING", c.Call(wire.OpPing, 0, []byte("echo")), wire.OK, "echo")
@@ -46,7 +46,7 @@ func TestNative_AnswersServerOperations(t *testing.T) {
 	})
 }
 
-func TestNative_HeadersAreHonoured(t *testing.T) {
+func TestNative_HeadersAreHonored(t *testing.T) {
 	durability := map[string]wire.Durability{"always": wire.DurabilityAlways, "everysec": wire.DurabilityEverySec,
 		"in-memory": wire.DurabilityNever}
 	for name, o := range harness.Policies() {
@@ -74,7 +74,7 @@ func TestNative_HeadersAreHonoured(t *testing.T) {
 	}
 }
 
-func TestNative_RequestsAreRefusedWhileLoading(t *testing.T) {
+func TestNative_RequestsAreRejectedWhileLoading(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	beforeLoad(h)
 	c := h.ConnectNative()
@@ -85,10 +85,10 @@ func TestNative_RequestsAreRefusedWhileLoading(t *testing.T) {
 }
 
 // Every operation is checked against the user's permitted commands and key prefixes.
-func TestNative_OperationsAreHeldToTheUsersRights(t *testing.T) {
+func TestNative_OperationsEnforceUserPermissions(t *testing.T) {
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
-			h := guarded(t, o)
+			h := newAuthHarness(t, o)
 			as := func(user string) *harness.Conn {
 				c := h.Connect()
 				hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: user,
@@ -178,7 +178,7 @@ func TestNative_InFlightIsLimited(t *testing.T) {
 
 // Changes to the users file apply to connections that are already open, in both protocols.
 func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
-	h := guarded(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
+	h := newAuthHarness(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
 	c := h.Connect()
 	c.Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "AUTH shop shop")

@@ -39,7 +39,7 @@ func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
 	})
 }
 
-func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
+func TestOutput_PipelineOverTheLimitReceivesAnError(t *testing.T) {
 	t.Parallel()
 	const size, gets = 4 << 10, 20_000
 	for name, test := range map[string]struct {

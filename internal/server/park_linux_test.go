@@ -39,7 +39,7 @@ func onOneLoop(t *testing.T, h *harness.Harness) (ping func()) {
 	return func() { c.Want("+PONG", "PING") }
 }
 
-func TestEventLoop_OfAClusterKeepsNoProcessorWhileIdle(t *testing.T) {
+func TestEventLoop_ParksWhileIdleInACluster(t *testing.T) {
 	h, _ := harness.NewWithPeer(t, harness.Options{Server: func(o *server.Options) { withProxy(t, o) }})
 	before := epollDescriptors(t)
 	ping := onOneLoop(t, h)
@@ -53,7 +53,7 @@ func TestEventLoop_OfAClusterKeepsNoProcessorWhileIdle(t *testing.T) {
 	}
 }
 
-func TestEventLoop_OfASingleNodeParksOnlyWhileDataIsLoaded(t *testing.T) {
+func TestEventLoop_ParksOnlyDuringLoadingOnASingleNode(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	loading := beforeLoad(h)
 	ping := onOneLoop(t, h)

@@ -106,7 +106,7 @@ func (c *clusterCounter) increment(ctx context.Context) error {
 		return fmt.Errorf("INCR returned %d, want %d", n, c.value+1)
 	}
 	c.value = n
-	return c.checkReadBehindWrite()
+	return c.checkReadAfterWrite()
 }
 
 // reload reads the counter to find out whether an increment with an unknown outcome took effect.
@@ -120,7 +120,7 @@ func (c *clusterCounter) reload(ctx context.Context) (err error) {
 
 // checkReadAfterWrite sends SET and GET in one pipeline. If the node executes both, the read must
 // see the write.
-func (c *clusterCounter) checkReadBehindWrite() error {
+func (c *clusterCounter) checkReadAfterWrite() error {
 	key := "{" + c.key + "}copy"
 	value := fmt.Sprint(c.value)
 	replies := c.node.Pipeline([][]string{{"SET", key, value}, {"GET", key}})

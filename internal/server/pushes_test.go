@@ -20,7 +20,7 @@ import (
 // A client that never reads must be disconnected once its unread push messages reach
 // MaxUnreadMessages. The limit has to hold for every kind of push, regardless of which queue or
 // buffer the messages are waiting in.
-func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T) {
+func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 	t.Parallel()
 	large := strings.Repeat("x", 60_000)
 	onDrivers(t, func(t *testing.T, driver string) {
@@ -79,7 +79,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 	})
 }
 
-func TestSubscriber_ThatReadsGetsMoreThan32MiB(t *testing.T) {
+func TestSubscriber_ThatKeepsReadingReceivesMoreThan32MiB(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})
 		listen(h, driver)
@@ -205,29 +205,29 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 	}
 }
 
-func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
+func TestTrackingTable_InvalidatesOtherKeysWhenFull(t *testing.T) {
 	const limit = 4 << 20
 	h := withBufferLimit(t, limit)
 	c := h.Connect()
-	told := 0
+	invalidated := 0
 	c.DoAll("HELLO 3", "CLIENT TRACKING ON")
 	const keys, keyBytes = 100, 50_000
 	for i := range keys {
 		reply := c.Exchange(resptest.Command("GET", fmt.Sprint(i, strings.Repeat("x", keyBytes))))
-		told += strings.Count(reply+c.Pushed(), "invalidate")
+		invalidated += strings.Count(reply+c.Pushed(), "invalidate")
 	}
-	kept := keys - told
+	kept := keys - invalidated
 	if kept == 0 || kept*keyBytes > limit/8*3 ||
 		h.Server.Buffers.Used() < int64(kept*keyBytes) {
 		t.Errorf("%d keys tracked, %d invalidated and %d bytes charged; want some tracked, all charged and "+
-			"at most 3/8 of the limit", kept, told, h.Server.Buffers.Used())
+			"at most 3/8 of the limit", kept, invalidated, h.Server.Buffers.Used())
 	}
 	for i := range keys {
 		reply := c.Exchange(resptest.Command("SET", fmt.Sprint(i, strings.Repeat("x", keyBytes)), "x"))
-		told += strings.Count(reply+c.Pushed(), "invalidate")
+		invalidated += strings.Count(reply+c.Pushed(), "invalidate")
 	}
-	if told != keys {
-		t.Errorf("%d keys were invalidated, want %d", told, keys)
+	if invalidated != keys {
+		t.Errorf("%d keys were invalidated, want %d", invalidated, keys)
 	}
 	c.Exchange(resptest.Command("GET", strings.Repeat("x", keyBytes)))
 	if c.Do("CLIENT TRACKING OFF"); h.Server.Buffers.Used() >= keyBytes {

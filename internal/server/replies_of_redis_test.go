@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestReplies_OfRareRequestsAreThoseOfRedis(t *testing.T) {
+func TestReplies_ToRareRequestsMatchRedis(t *testing.T) {
 	members := make([]string, 128)
 	for i := range members {
 		members[i] = fmt.Sprintf("m%060d", i)

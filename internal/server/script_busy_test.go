@@ -24,7 +24,7 @@ func (e *reportedEngine) ScriptOverdue(bool) bool { return e.overdue.Load() }
 
 // Reports of overdue scripts arrive late. A client that has just received the reply to its own
 // script must not get BUSY because of a stale report about that script.
-func TestBusy_EndsForAClientWithTheReplyToItsScript(t *testing.T) {
+func TestBusy_ClearsOnceTheClientsOwnScriptHasReplied(t *testing.T) {
 	reported := new(reportedEngine)
 	h := harness.New(t, harness.Options{Server: func(o *server.Options) {
 		plain := o.NewEngine

@@ -19,7 +19,7 @@ const endless = `EVAL "while true do end" 0` + "\r\n"
 // requests.
 const tooSlow = "the script or transaction was ended without a write, because it ran for too long while other requests waited for it"
 
-func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
+func TestScript_IsAbortedWhenItsClientDisconnects(t *testing.T) {
 	t.Parallel()
 	for name, requests := range map[string]string{
 		"alone":                        endless,
@@ -44,7 +44,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 
 // Once more than PauseInput is buffered, the server stops reading and cannot notice a disconnect.
 // An endless script must be aborted in that state too.
-func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
+func TestScript_IsAbortedWhileInputIsPaused(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Engine.SetTimeouts(10*time.Millisecond, 0)
 	large := resptest.Command("SET", "k", strings.Repeat("x", session.PauseInput+1))
@@ -54,7 +54,7 @@ func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
 	}
 }
 
-func TestScript_EndsWhenItsNativeConnectionIsClosed(t *testing.T) {
+func TestScript_IsAbortedWhenItsNativeConnectionIsClosed(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.ConnectNative()
 	c.TryRequest(harness.Command(0, 2, "eval", "while true do end", "0"))

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestEval_MessagesOfAScriptToItsOwnClientFollowItsReply(t *testing.T) {
+func TestEval_MessagesToTheCallerFollowTheReply(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})
 		listen(h, driver)
@@ -21,7 +21,7 @@ func TestEval_MessagesOfAScriptToItsOwnClientFollowItsReply(t *testing.T) {
 	})
 }
 
-func TestEval_EndsWithTheServer(t *testing.T) {
+func TestEval_IsAbortedOnShutdown(t *testing.T) {
 	t.Parallel()
 	h := harness.New(t, harness.Options{})
 	listen(h, "loops")

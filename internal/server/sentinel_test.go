@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestSentinel_AnswersForASingleNode(t *testing.T) {
+func TestSentinel_DescribesASingleNode(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect() // the server's address is 127.0.0.1:4000
 	c.Want([]any{"127.0.0.1", "4000"}, "SENTINEL get-master-addr-by-name mymaster")
 	c.Want(resptest.NilArray, "SENTINEL get-master-addr-by-name other")

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-func TestSession_RepliesComeInTheOrderOfRequests(t *testing.T) {
+func TestSession_RepliesAreInRequestOrder(t *testing.T) {
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
 			harness.New(t, o).Connect().Pipelined(func(p *resptest.Pipeline) {
@@ -71,7 +71,7 @@ func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 	}
 }
 
-func TestPipeline_OfVeryManyCommandsInOneWriteIsAnswered(t *testing.T) {
+func TestPipeline_HandlesVeryManyCommandsInOneWrite(t *testing.T) {
 	n := suite.Size(50_000, 1_000_000)
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
@@ -92,8 +92,8 @@ func TestHotPath_AllocatesNothing(t *testing.T) {
 		"everysec": {Dir: t.TempDir(), Policy: wal.EverySec}} {
 		t.Run(name, func(t *testing.T) {
 			h := harness.New(t, o)
-			allocatesNothing(t, h.Connect(), hotRESP()...)
-			allocatesNothing(t, h.ConnectNative(), hotNative()...)
+			checkNoAllocs(t, h.Connect(), hotRESP()...)
+			checkNoAllocs(t, h.ConnectNative(), hotNative()...)
 		})
 	}
 }
@@ -116,7 +116,7 @@ func hotNative() [][]byte {
 
 // checkNoAllocs sends each request to the session many times and checks that none of them
 // allocates.
-func allocatesNothing(t *testing.T, c *harness.Conn, requests ...[]byte) {
+func checkNoAllocs(t *testing.T, c *harness.Conn, requests ...[]byte) {
 	t.Helper()
 	for _, request := range requests {
 		allocs := testing.AllocsPerRun(2000, func() {
@@ -143,12 +143,12 @@ func TestGet_AllocatesNothingInACluster(t *testing.T) {
 	get := wire.Request{Op: wire.OpGet, ID: 1, Body: []byte("key:000000000001"), Flags: wire.FlagConsistency,
 		Consistency: wire.Local}
 	p.Quiet = true
-	allocatesNothing(t, c, hotRESP()[1])
-	allocatesNothing(t, n, get.Append(nil))
+	checkNoAllocs(t, c, hotRESP()[1])
+	checkNoAllocs(t, n, get.Append(nil))
 	p.AutoGrant = true
 	c.Try("VEGA CONSISTENCY linearizable")
-	allocatesNothing(t, c, hotRESP()[1])
-	allocatesNothing(t, n, hotNative()[1])
+	checkNoAllocs(t, c, hotRESP()[1])
+	checkNoAllocs(t, n, hotNative()[1])
 }
 
 func TestCallStats_EveryCallIsCountedOnce(t *testing.T) {
@@ -249,7 +249,7 @@ func BenchmarkPipelineOfScatteredKeys(b *testing.B) {
 	}
 }
 
-func TestReset_ForgetsTheNameAndNotTheLibrary(t *testing.T) {
+func TestReset_ClearsTheNameButKeepsTheLibrary(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Try("CLIENT SETNAME me", "CLIENT SETINFO lib-name x", "CLIENT SETINFO lib-ver 2", "HELLO 3")
 	if got := c.Try("RESET", "CLIENT INFO"); !strings.Contains(got, " name= ") ||

@@ -133,7 +133,7 @@ func TestSockets_RepliesBeforeAProtocolErrorArrive(t *testing.T) {
 	})
 }
 
-func TestSockets_SlowReaderGetsAllBytesInOrderAndIsSlowedDown(t *testing.T) {
+func TestSockets_SlowReaderIsThrottledAndReceivesEverything(t *testing.T) {
 	const values, size, rounds = 16, 256 << 10, 4
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})
@@ -204,7 +204,7 @@ func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 	})
 }
 
-func TestSockets_ConnectionsPastTheLimitAreToldSoAndPlacesAreGivenBack(t *testing.T) {
+func TestSockets_ConnectionsOverTheLimitAreRejectedUntilOneCloses(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MaxConnections = 3 }})
 	listen(h, "loops")
 	var open []*net.TCPConn
@@ -287,7 +287,7 @@ func readReply(t *testing.T, in *bufio.Reader) (reply wire.Response) {
 // what else the server is doing.
 func TestSockets_RequestsMayFollowAHelloWithAPassword(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
-		h := guarded(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
+		h := newAuthHarness(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
 		listen(h, driver)
 		conn := dial(h)
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root",

@@ -31,7 +31,7 @@ func repliesTo(increments, reads int) (size int64) {
 	return size + int64(reads*len(resptest.Bulk(strconv.Itoa(increments))))
 }
 
-func TestStop_AnswersWhatIsInFlight(t *testing.T) {
+func TestStop_RepliesToInFlightRequests(t *testing.T) {
 	t.Parallel()
 	const writes = 200
 	onDrivers(t, func(t *testing.T, driver string) {
@@ -79,13 +79,13 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 		disk := vfs.NewMem()
 		h := harness.New(t, harness.Options{Dir: "data", FS: disk, Policy: wal.Always})
 		listen(h, driver)
-		var told [clients]int
+		var acked [clients]int
 		var wg sync.WaitGroup
 		for c := range clients {
 			conn := dialRESP(h)
 			wg.Go(func() {
 				for i := 1; resptest.Match(conn.Do("SET", fmt.Sprint("client-", c), i), "+OK"); i++ {
-					told[c] = i
+					acked[c] = i
 				}
 			})
 		}
@@ -96,7 +96,7 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 		after := disk.CrashClone(nil) // simulate a power failure, which loses unsynced data
 		wg.Wait()
 		c := harness.New(t, harness.Options{Dir: "data", FS: after, Policy: wal.Always}).Connect()
-		for i, n := range told {
+		for i, n := range acked {
 			got := c.Do(fmt.Sprintf("GET client-%d", i))
 			have, _ := strconv.Atoi(resptest.Words(got)) // 0 if the key is absent
 			if have != n && have != n+1 {                // the last write may be durable but unacknowledged
@@ -124,7 +124,7 @@ func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 	})
 }
 
-func TestStop_WhenTheTimeIsUpEndsWhatStillWaits(t *testing.T) {
+func TestStop_AbortsPendingRequestsWhenTheContextIsDone(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := harness.NewStallingDisk()
 		h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
@@ -161,7 +161,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 			frames += string(harness.Frame(uint32(i), wire.OpGet, 0, []byte("k")))
 		}
 		for name, input := range map[string]string{"resp": strings.Repeat("GET k\r\n", gets), "native": frames} {
-			for _, leave := range []bool{false, true} {
+			for _, granted := range []bool{false, true} {
 				conn := dial(h)
 				conn.SetReadBuffer(4 << 10)
 				write(t, conn, input)
@@ -174,7 +174,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 						p.Grant(0, nil)
 					}
 				}
-				if leave {
+				if granted {
 					grant()
 					suite.Eventually(t, "the output is full", func() bool {
 						if name == "resp" { // RESP reads wait in the input buffer

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-func TestSubscribe_RepliesAndMessagesAreThoseOfRedis(t *testing.T) {
+func TestSubscribe_RepliesAndMessagesMatchRedis(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	sub := h.Connect()
 	pub := h.Connect()
@@ -70,7 +70,7 @@ func TestUnsubscribe_FollowsTheMessagesThatWereCounted(t *testing.T) {
 	resptest.Check(t, sub.Take(), []any{"message", "news", "late"}, []any{"unsubscribe", "news", 0}, "+PONG")
 }
 
-func TestSubscriber_ThatDoesNotReadIsCutOff(t *testing.T) {
+func TestSubscriber_ThatDoesNotReadIsDisconnected(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	sub := h.Connect()
 	pub := h.Connect()
@@ -110,8 +110,8 @@ func TestPublish_NoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
 	}
 }
 
-func TestSubscribe_UserWhoWasRemovedHearsNothing(t *testing.T) {
-	h := guarded(t, harness.Options{})
+func TestSubscribe_RemovedUserReceivesNoMessages(t *testing.T) {
+	h := newAuthHarness(t, harness.Options{})
 	sub := h.Connect()
 	pub := h.Connect()
 	sub.DoAll("AUTH shop shop", "SUBSCRIBE shop:news")

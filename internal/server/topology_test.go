@@ -180,7 +180,7 @@ func connectPushed(h *harness.Harness) (*harness.Conn, wire.ServerHello) {
 	return c, harness.ParseServerHello(h.T.(*testing.T), c.Exchange(string(hello.Append(nil))))
 }
 
-func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
+func TestTopology_IsPushedOnlyToClientsThatAskForIt(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	topology := threeNodes(8)
 	p.SetTopology(topology)

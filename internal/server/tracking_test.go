@@ -14,7 +14,7 @@ func invalidation(key string) resptest.Push { return resptest.Push{"invalidate",
 
 // The checks below also catch unwanted invalidations, because such a message would arrive in place
 // of the next expected one.
-func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
+func TestClientTracking_InvalidatesChangedKeys(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		c := dialRESP(h, "HELLO 3")
 		writer := dialRESP(h)
@@ -109,7 +109,7 @@ func TestClientTracking_RedirectedInvalidationPrecedesTheNextReplyOfItsTarget(t 
 	resptest.Check(t, target.Take(), invalidation("k"), "+PONG")
 }
 
-func TestClientTracking_InvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
+func TestClientTracking_RedirectsInvalidationsInRESP2(t *testing.T) {
 	const channel = "__redis__:invalidate"
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		target := dialRESP(h)

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestExec_AnswersAsRedisDoes(t *testing.T) {
+func TestExec_MatchesRedis(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		// Each part depends on the keys left behind by the earlier ones.
 		checkQueuedCommands(h)
@@ -196,8 +196,8 @@ func checkWatch(h *harness.Harness) {
 	})
 }
 
-func TestExec_IsBoundedAndNeedsItsRightsAtTheEnd(t *testing.T) {
-	h := guarded(t, harness.Options{Settings: func(c *config.Server) { c.MaxQueryBytes = 1 << 20 }})
+func TestExec_RechecksPermissionsAndLimitsSize(t *testing.T) {
+	h := newAuthHarness(t, harness.Options{Settings: func(c *config.Server) { c.MaxQueryBytes = 1 << 20 }})
 	c := h.Connect()
 	c.Want("+OK", "AUTH shop shop")
 	c.Want("+OK", "MULTI")

@@ -13,7 +13,7 @@ import (
 
 // If leadership moves after WATCH, EXEC must return nil as if a watched key had changed, so that
 // the client restarts the transaction from WATCH.
-func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
+func TestExec_ReturnsNilInsteadOfARedirection(t *testing.T) {
 	aborted := []any{"+OK", "+QUEUED", resptest.NilArray}
 	for name, move := range map[string]func(*harness.Peer){
 		"another leader":         func(p *harness.Peer) { p.SetLeader("10.0.0.2:7000", 0) },
@@ -37,7 +37,7 @@ func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
 	}
 }
 
-func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
+func TestExec_ReturnsNilOnlyIfNothingWasExecuted(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	key := h.KeyIn(0)

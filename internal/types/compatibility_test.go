@@ -13,9 +13,9 @@ import (
 
 // redisCommand is one line of testdata/redis.txt, which lists Redis's commands.
 type redisCommand struct {
-	name string
-	has  bool   // whether VegaDB supports the command
-	note string // how it differs, or why it is missing
+	name      string
+	supported bool   // whether VegaDB supports the command
+	note      string // how it differs, or why it is missing
 }
 
 func redisCommands(t *testing.T) (all []redisCommand) {
@@ -32,7 +32,7 @@ func redisCommands(t *testing.T) (all []redisCommand) {
 		if !missing {
 			name, note, _ = strings.Cut(line, " ~ ")
 		}
-		all = append(all, redisCommand{name: name, has: !missing, note: note})
+		all = append(all, redisCommand{name: name, supported: !missing, note: note})
 	}
 	return all
 }
@@ -44,11 +44,11 @@ func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 	}
 	for _, c := range all {
 		name, _, isSub := strings.Cut(c.name, "|")
-		if has := types.Table().Find(c.name) != nil; has != c.has {
-			t.Errorf("%s: in the command table = %v, but testdata/redis.txt says %v", c.name, has, c.has)
+		if has := types.Table().Find(c.name) != nil; has != c.supported {
+			t.Errorf("%s: in the command table = %v, but testdata/redis.txt says %v", c.name, has, c.supported)
 		}
 		_, err := types.Table().Resolve([][]byte{[]byte(name)})
-		if !isSub && !c.has && !strings.Contains(err.Error(), "VegaDB does not have") {
+		if !isSub && !c.supported && !strings.Contains(err.Error(), "VegaDB does not have") {
 			t.Errorf("%s is unsupported, but its error does not say so; add it to the constant missing in "+
 				"command/errors.go", c.name)
 		}
@@ -63,7 +63,7 @@ const (
 	commandsEnd       = "<!-- commands:end -->\n"
 )
 
-func TestCompatibility_TableOfDifferencesIsThatOfTheList(t *testing.T) {
+func TestCompatibility_DocumentedDifferencesAreUpToDate(t *testing.T) {
 	page, err := os.ReadFile(compatibilityPath)
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func TestCompatibility_TableOfDifferencesIsThatOfTheList(t *testing.T) {
 func compatibilityTables(all []redisCommand) string {
 	var differing, missing []redisCommand
 	for _, c := range all {
-		if !c.has {
+		if !c.supported {
 			missing = append(missing, c)
 		} else if c.note != "" {
 			differing = append(differing, c)

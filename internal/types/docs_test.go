@@ -66,7 +66,7 @@ func TestTable_ArityFollowsFromTheSyntax(t *testing.T) {
 	}
 }
 
-func TestSyntax_ArgumentsHaveTypesThatRedisKnows(t *testing.T) {
+func TestSyntax_UsesOnlyRedisArgumentTypes(t *testing.T) {
 	var check func(command string, args []syntax.Arg)
 	check = func(command string, args []syntax.Arg) {
 		for _, arg := range args {

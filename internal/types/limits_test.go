@@ -49,7 +49,7 @@ func replyOf(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n"
 // Each command exceeds one of the four limits. The leader must reply with that limit's error, and
 // the data must stay unchanged both on the leader and on a follower, which applies the entry
 // without a result callback.
-func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
+func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 	times := strings.Repeat
 	reply := command.Limits{Reply: 20_000}
 	growth := command.Limits{Growth: 20_000}
@@ -175,7 +175,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 	}
 }
 
-func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
+func TestSort_PatternNamedStoreDoesNotMakeItAWrite(t *testing.T) {
 	const line = "SORT list BY store GET store GET #"
 	if spec, _ := types.Table().Resolve(words(line)); spec.Kind != command.KindRead {
 		t.Error("SORT was not classified as a read, so it would enter the log and its reply would be unlimited")
@@ -219,7 +219,7 @@ func numbered(prefix string, n int) (s string) {
 	return s
 }
 
-func TestLimits_HoldForAllCommandsOfAnEntryTogether(t *testing.T) {
+func TestLimits_AreSharedByAllCommandsInAnEntry(t *testing.T) {
 	leader := newFilledExecutor(t)
 	follower := newFilledExecutor(t)
 	limits := command.Limits{Reply: 30_000, Growth: 250_000, Work: 1 << 20}
@@ -231,19 +231,19 @@ func TestLimits_HoldForAllCommandsOfAnEntryTogether(t *testing.T) {
 	var replies []string
 	leader.ApplyLimited(limits, &replies, lines...)
 	follower.ApplyLimited(limits, nil, lines...)
-	refused := ""
+	rejected := ""
 	for _, reply := range replies {
-		refused += fmt.Sprint(collection.OneIf(reply[0] == '-'))
+		rejected += fmt.Sprint(collection.OneIf(reply[0] == '-'))
 	}
-	if want := "10010010"; refused != want {
-		t.Errorf("rejected commands = %s, want %s (1 means rejected)", refused, want)
+	if want := "10010010"; rejected != want {
+		t.Errorf("rejected commands = %s, want %s (1 means rejected)", rejected, want)
 	}
 	if commandtest.Fingerprint(leader.Data, leader.Now) != commandtest.Fingerprint(follower.Data, leader.Now) {
 		t.Error("the leader's and the follower's data differ")
 	}
 }
 
-func TestLimits_EndATransactionOfManyScans(t *testing.T) {
+func TestLimits_StopATransactionWithManyScans(t *testing.T) {
 	x := newFilledExecutor(t)
 	for _, line := range []string{
 		"LREM list 0 none", "LINSERT list BEFORE none x", "LPOS list none", "BITCOUNT string", "BITPOS string 1",
@@ -311,7 +311,7 @@ func (p *heapPeak) MayContinue(int) bool {
 	return true
 }
 
-func TestLimits_CountThePlainSizeOfManyPackedValues(t *testing.T) {
+func TestLimits_CountTheUncompressedSizeOfPackedValues(t *testing.T) {
 	const keys = 100
 	for _, x := range []*commandtest.Executor{
 		commandtest.New(t, types.Table(), 2), commandtest.NewCompressing(t, types.Table(), 2),

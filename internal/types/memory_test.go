@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-func TestMemoryUsage_IsNearTheRealMemory(t *testing.T) {
+func TestMemoryUsage_IsCloseToActualMemory(t *testing.T) {
 	for _, form := range []string{"HSET k field:%010d 32-bytes-0123456789abcdefghijklm", "SADD k member:%09d", "ZADD k %[1]d member:%013[1]d", "RPUSH k item:%011d", "XADD k * sensor %016d"} {
 		x := commandtest.New(t, types.Table(), 2)
 		add := func(from, to int) (estimate, real int64) {

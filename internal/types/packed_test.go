@@ -14,7 +14,7 @@ import (
 
 // A sorted set with one 2,000-byte member is stored in packed form from cluster version 4 on, and
 // as a large collection before that. The test checks this for every way of creating the key.
-func TestSortedSet_IsPackedUpTo4KiBFromVersion4On(t *testing.T) {
+func TestSortedSet_IsPackedUpTo4KiBSinceVersion4(t *testing.T) {
 	member := strings.Repeat("m", 2000)
 	for _, version := range []clusterversion.Version{clusterversion.V3, clusterversion.V4} {
 		x := commandtest.New(t, types.Table(), 2)

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-func TestScan_EndsItsPageAtALimitAndMissesNothing(t *testing.T) {
+func TestScan_ShortensPagesAtALimitWithoutSkippingMembers(t *testing.T) {
 	x := newFilledExecutor(t)
 	for _, limits := range []command.Limits{{Reply: 8000}, {Work: 1000}} {
 		for _, scan := range []string{"SSCAN set %s COUNT 1000000", "ZSCAN sorted %s COUNT 1000000 NOSCORES"} {
@@ -41,7 +41,7 @@ func TestScan_EndsItsPageAtALimitAndMissesNothing(t *testing.T) {
 	}
 }
 
-func TestScan_ContinuesACursorOfVersion3(t *testing.T) {
+func TestScan_ResumesFromAVersion3Cursor(t *testing.T) {
 	x := newFilledExecutor(t)
 	x.Version = clusterversion.V3
 	first := resptest.Strings(x.Line("SSCAN set 0 COUNT 100"))
@@ -56,7 +56,7 @@ func TestScan_ContinuesACursorOfVersion3(t *testing.T) {
 	}
 }
 
-func TestSet_OfIntegersIsReturnedInAscendingOrder(t *testing.T) {
+func TestSet_ReturnsIntegerMembersInAscendingOrder(t *testing.T) {
 	var ascending []string
 	for i := range 512 {
 		ascending = append(ascending, strconv.Itoa(7*i-1000))

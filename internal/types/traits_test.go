@@ -19,7 +19,7 @@ import (
 // that have a Do function.
 const traitsFile = "testdata/traits.txt"
 
-func TestTraits_AreThoseOfTheGoldenFile(t *testing.T) {
+func TestTraits_MatchTheGoldenFile(t *testing.T) {
 	lines := []string{"# command | flags | ACL categories | access, role in a transaction, scope | traits"}
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))

@@ -94,7 +94,7 @@ var newOptionExamples = map[string]string{
 // Before the cluster version that introduced it, an option must be rejected in requests. It must
 // also not be recognized when an older log entry is applied, because that would change the meaning
 // of the entry.
-func TestVersions_NewOptionIsRefusedAndIsNoOptionInOlderEntries(t *testing.T) {
+func TestVersions_NewOptionIsUnavailableAtOlderVersions(t *testing.T) {
 	for _, s := range specs() {
 		for token, introduced := range s.NewOptions {
 			example, ok := newOptionExamples[s.FullName()+" "+token]

@@ -19,7 +19,7 @@ var seeds = flag.Int("seeds", 1, "number of consecutive seeds to run for each ce
 //
 // Any change to VegaDB changes the run that a seed produces, so a finding must hold for every seed.
 // Try a new experiment with -tags long -seeds 50.
-func TestCells_EveryCellEndsAsItsTextSays(t *testing.T) {
+func TestCells_OutcomeMatchesFinding(t *testing.T) {
 	var runner labtest.Runner
 	defer runner.Remove()
 	for _, e := range All() {

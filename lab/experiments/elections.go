@@ -77,7 +77,7 @@ func elections() *Experiment {
 	}
 }
 
-func halfPartition() *Experiment {
+func partialPartition() *Experiment {
 	return &Experiment{
 		Number: 7, Slug: "07-partial-partition", Topic: "Partial partitions",
 		Title: "A can reach B, and B can reach C, but A cannot reach C.",

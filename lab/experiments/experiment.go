@@ -114,6 +114,6 @@ func (e *Experiment) MarshalJSON() ([]byte, error) {
 func All() []*Experiment {
 	return []*Experiment{
 		replication(), readLevels(), fsync(), partition(), retries(), elections(),
-		halfPartition(), membership(), snapshots(), damage(), hashing(), locks(), transactions(),
+		partialPartition(), membership(), snapshots(), corruption(), hashing(), locks(), transactions(),
 	}
 }

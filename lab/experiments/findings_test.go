@@ -48,7 +48,7 @@ func gone(r run) bool {
 	return !slices.ContainsFunc([]int{1, 2, 3}, func(node int) bool { return r.card(node, end).Value == "milk" })
 }
 
-func asksNode2InVain(r run) bool {
+func timesOutAtNode2(r run) bool {
 	return r.sent(anyone, 2, "status?", always) && !r.arrived(2, anyone, "home", since(400)) && afterTimeout(r)
 }
 
@@ -76,10 +76,10 @@ var findings = map[int]claims{
 		"value that it has": func(r run) bool { return r.arrived(2, ben, r.card(2, end).Value, since(400)) },
 		"was told “done”":   func(r run) bool { return r.told(ana, "done", r.marks(ana, "reply", always)[0].At) },
 		"Node 2 last heard from the leader 0.3 seconds ago": func(r run) bool {
-			return !r.arrived(1, 2, "", since(100)) && asksNode2InVain(r)
+			return !r.arrived(1, 2, "", since(100)) && timesOutAtNode2(r)
 		},
 		"Ben has never seen “away”":         func(r run) bool { return !r.answered("Ben", "get", "away") },
-		"has not reached that position":     asksNode2InVain,
+		"has not reached that position":     timesOutAtNode2,
 		"without a question":                func(r run) bool { return !asksMajority(r) },
 		"Only the leader can be sure":       func(r run) bool { return r.arrived(1, ben, "away", always) },
 		"leader asks a majority first":      asksMajority,

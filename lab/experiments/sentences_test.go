@@ -59,22 +59,22 @@ func explains(said) bool { return true }
 // against the run. A pattern must match a whole sentence, with Markdown removed.
 var meanings = map[string]func(s said) bool{
 	// Faults.
-	"The power fails on node (\\d)": func(s said) bool { return begins("power")(s) && s.node().Role == "down" },
-	"The power fails on (all) nodes": func(s said) bool {
+	`The power fails on node (\d)`: func(s said) bool { return begins("power")(s) && s.node().Role == "down" },
+	`The power fails on (all) nodes`: func(s said) bool {
 		return begins("power")(s) && s.card(1, s.at).Role == "down" && s.card(s.Nodes, s.at).Role == "down"
 	},
-	"The link between node (\\d) and node \\d fails":           begins("link"),
-	"Node (\\d) and node \\d reconnect":                        ends("link"),
-	"Node (\\d) is isolated from the other nodes":              begins("isolate"),
-	"Node (\\d) can reach the other nodes again":               ends("isolate"),
-	"Node (\\d) freezes, .*":                                   begins("pause"),
-	"Node (\\d) resumes where it left off":                     ends("pause"),
-	`Node (\d) is stopped for a moment`:                        begins("flip"),
-	"The network fails .*replies from node (\\d) to .*":        begins("replies"),
-	"The network fails .*from clients to node (\\d) .*":        begins("requests"),
-	"The network splits: node (\\d) and node \\d can reach .*": begins("split"),
-	`The network is (repaired): .*`:                            ends("split"),
-	`(Ana) closes her laptop, .*`:                              begins("aside"),
+	`The link between node (\d) and node \d fails`:           begins("link"),
+	`Node (\d) and node \d reconnect`:                        ends("link"),
+	`Node (\d) is isolated from the other nodes`:             begins("isolate"),
+	`Node (\d) can reach the other nodes again`:              ends("isolate"),
+	`Node (\d) freezes, .*`:                                  begins("pause"),
+	`Node (\d) resumes where it left off`:                    ends("pause"),
+	`Node (\d) is stopped for a moment`:                      begins("flip"),
+	`The network fails .*replies from node (\d) to .*`:       begins("replies"),
+	`The network fails .*from clients to node (\d) .*`:       begins("requests"),
+	`The network splits: node (\d) and node \d can reach .*`: begins("split"),
+	`The network is (repaired): .*`:                          ends("split"),
+	`(Ana) closes her laptop, .*`:                            begins("aside"),
 
 	// Clients.
 	`(Ana|Ben) (saves|opens|sets|wants|taps|looks|writes|reads|also notes|moves) .*`: func(s said) bool {
@@ -90,112 +90,112 @@ var meanings = map[string]func(s said) bool{
 		}
 		return s.sent(anyone, s.who(1), "", s.now())
 	},
-	"The request carries the sequence number (#\\d+)": func(s said) bool {
+	`The request carries the sequence number (#\d+)`: func(s said) bool {
 		return slices.ContainsFunc(s.arrows(anyone, anyone, "", s.now()),
 			func(a *lab.Arrow) bool { return strings.HasSuffix(a.Text, s.groups[1]) })
 	},
-	"The request is lost in transit": func(s said) bool { return s.lost(ana, anyone, "", s.now()) },
-	"Node (\\d) never receives it":   func(s said) bool { return !s.arrived(ana, s.who(1), "", s.now()) },
-	"The reply “(.*)” is lost":       func(s said) bool { return s.lost(anyone, anyone, s.groups[1], s.now()) },
-	"The cluster has applied the write, but (\\w+) does not know that": func(s said) bool {
+	`The request is lost in transit`: func(s said) bool { return s.lost(ana, anyone, "", s.now()) },
+	`Node (\d) never receives it`:    func(s said) bool { return !s.arrived(ana, s.who(1), "", s.now()) },
+	`The reply “(.*)” is lost`:       func(s said) bool { return s.lost(anyone, anyone, s.groups[1], s.now()) },
+	`The cluster has applied the write, but (\w+) does not know that`: func(s said) bool {
 		return s.marked(anyone, "commit", period{s.at - 1, s.at}) && s.lost(anyone, s.who(1), "", s.now())
 	},
 	`(Ana|Ben)'s app (?:cannot tell|has waited for 0.4 seconds)`: func(s said) bool {
 		return s.marked(s.who(1), "timeout", s.now())
 	},
-	"Node (\\d) (?:does not reply|has not replied for 0.4 seconds, .*)": func(s said) bool {
+	`Node (\d) (?:does not reply|has not replied for 0.4 seconds, .*)`: func(s said) bool {
 		recently := period{s.at - 400, s.at}
 		return !s.arrived(s.who(1), ana, "", recently) && !s.arrived(s.who(1), ben, "", recently)
 	},
-	"Node (\\d) is not the leader, or cannot confirm that it is": func(s said) bool {
+	`Node (\d) is not the leader, or cannot confirm that it is`: func(s said) bool {
 		return s.arrived(s.who(1), anyone, "not me", s.now())
 	},
-	"The app gives up, and tells (\\w+) that the outcome is (unknown)":     wasTold,
-	"(\\w+)'s app (?:receives the reply:|is told that the write was) (.*)": wasTold,
-	"(\\w+) sees (.*?)(?:, which is a stale value)?": func(s said) bool {
+	`The app gives up, and tells (\w+) that the outcome is (unknown)`:     wasTold,
+	`(\w+)'s app (?:receives the reply:|is told that the write was) (.*)`: wasTold,
+	`(\w+) sees (.*?)(?:, which is a stale value)?`: func(s said) bool {
 		return wasTold(s) && (!strings.HasSuffix(s.groups[0], "a stale value") || s.written(s.groups[2]))
 	},
-	"The saved data is missing":        func(s said) bool { return s.answered("Ana", "put", "done") },
-	"No client ever wrote that value":  func(s said) bool { return !s.written(s.lastRead().Value) },
-	"(\\w+) acquires the lock":         func(s said) bool { return s.answered(s.groups[1], "lock", "done") },
-	"(\\w+) does not get the lock, .*": func(s said) bool { return s.answered(s.groups[1], "lock", "refused") },
-	"(\\w+) is still waiting": func(s said) bool {
+	`The saved data is missing`:       func(s said) bool { return s.answered("Ana", "put", "done") },
+	`No client ever wrote that value`: func(s said) bool { return !s.written(s.lastRead().Value) },
+	`(\w+) acquires the lock`:         func(s said) bool { return s.answered(s.groups[1], "lock", "done") },
+	`(\w+) does not get the lock, .*`: func(s said) bool { return s.answered(s.groups[1], "lock", "refused") },
+	`(\w+) is still waiting`: func(s said) bool {
 		return s.answered(s.groups[1], "get", "no reply") || s.answered(s.groups[1], "incr", "no reply")
 	},
-	"All (\\d+) requests have succeeded": func(s said) bool {
+	`All (\d+) requests have succeeded`: func(s said) bool {
 		return len(s.Answers) >= number(s.groups[1]) && !s.answered("Ana", "incr", "unknown")
 	},
-	"The longest that Ana had to wait for a reply was ([\\d.]+) (m?s)": func(s said) bool {
+	`The longest that Ana had to wait for a reply was ([\d.]+) (m?s)`: func(s said) bool {
 		return slices.ContainsFunc(s.Answers, func(a lab.Answer) bool { return s.waited(a.Ms, s.groups[1], s.groups[2]) })
 	},
-	"Ana had to wait ([\\d.]+) seconds for this reply": func(s said) bool {
+	`Ana had to wait ([\d.]+) seconds for this reply`: func(s said) bool {
 		return slices.ContainsFunc(s.Answers, func(a lab.Answer) bool { return s.waited(a.Ms, s.groups[1], "s") })
 	},
 
 	// Replication.
-	"Node (\\d) appends “(.*)” to its log, .*": func(s said) bool {
+	`Node (\d) appends “(.*)” to its log, .*`: func(s said) bool {
 		return s.node().Role == "leader" && s.logs(s.who(1), s.groups[2], s.at)
 	},
 	`Two of three nodes have it (on disk|in memory)`: func(s said) bool {
 		kind := map[string]string{"on disk": "disk", "in memory": "entry"}[s.groups[1]]
 		return len(s.marks(anyone, kind, period{s.at - 10, s.at + instant})) >= 2
 	},
-	"That is a majority, so the write is committed": func(s said) bool {
+	`That is a majority, so the write is committed`: func(s said) bool {
 		return s.marked(s.leader(s.at), "commit", s.now())
 	},
-	"Node (\\d) applies (?:it|a write that was in its log .* leader): \\w+ = (.*)": func(s said) bool {
+	`Node (\d) applies (?:it|a write that was in its log .* leader): \w+ = (.*)`: func(s said) bool {
 		return s.node().Value == s.groups[2] && s.nodeBefore().Value != s.groups[2]
 	},
-	"It (?:changes nothing, and )?sends the (?:same )?reply(?: again)?": func(s said) bool {
+	`It (?:changes nothing, and )?sends the (?:same )?reply(?: again)?`: func(s said) bool {
 		return s.sent(s.leader(s.at), ana, "", period{s.at, s.at + 1})
 	},
-	"Node (\\d) finds #\\d+ in its list of completed requests": func(s said) bool {
+	`Node (\d) finds #\d+ in its list of completed requests`: func(s said) bool {
 		return s.node().Value == s.nodeBefore().Value
 	},
-	"Before it replies, node (\\d) asks the others whether it is still the leader, .*": func(s said) bool {
+	`Before it replies, node (\d) asks the others whether it is still the leader, .*`: func(s said) bool {
 		return s.node().Role == "leader" && s.sent(s.who(1), anyone, "still leader?", s.now())
 	},
-	"Node (\\d) receives the (\\d+) writes that it missed": func(s said) bool {
+	`Node (\d) receives the (\d+) writes that it missed`: func(s said) bool {
 		return number(s.card(s.who(1), end).Value)-number(s.nodeBefore().Value) >= number(s.groups[2])
 	},
 
 	// Elections.
-	"Node (\\d) has not heard from a leader for a while": func(s said) bool {
+	`Node (\d) has not heard from a leader for a while`: func(s said) bool {
 		return s.sent(s.who(1), anyone, "", s.now()) && s.nodeBefore().Role != "leader"
 	},
-	"Before it starts an election, it asks: (would you vote for me\\?)": func(s said) bool {
+	`Before it starts an election, it asks: (would you vote for me\?)`: func(s said) bool {
 		return s.sent(anyone, anyone, s.groups[1], s.now())
 	},
-	"A majority would vote for it": func(s said) bool {
+	`A majority would vote for it`: func(s said) bool {
 		return s.arrived(anyone, anyone, "yes", period{s.at - 100, s.at})
 	},
-	"It starts term (\\d+) and requests votes": func(s said) bool {
+	`It starts term (\d+) and requests votes`: func(s said) bool {
 		return s.sent(anyone, anyone, "vote for me in term "+s.groups[1], s.now())
 	},
-	"Node (\\d) has not won, so it starts term (\\d+)": func(s said) bool {
+	`Node (\d) has not won, so it starts term (\d+)`: func(s said) bool {
 		return s.nodeBefore().Role != "leader" && s.sent(s.who(1), anyone, "vote for me in term "+s.groups[2], s.now())
 	},
-	"Each further attempt increments its term": explains,
+	`Each further attempt increments its term`: explains,
 	`Node (\d) has the votes of a majority`: func(s said) bool {
 		return s.arrived(anyone, s.who(1), "yes", until(s.at))
 	},
-	"It becomes the leader for term (\\d+)": func(s said) bool {
+	`It becomes the leader for term (\d+)`: func(s said) bool {
 		return s.card(s.leader(s.at), s.at).Term == s.term(1)
 	},
-	"Node (\\d) sees a newer term, (\\d+), and steps down": func(s said) bool {
+	`Node (\d) sees a newer term, (\d+), and steps down`: func(s said) bool {
 		return s.stepsDown() && s.node().Term == s.term(2)
 	},
-	"Node (\\d) has not heard from a majority for a while": said.stepsDown,
-	"Node (\\d) learns that it is no longer a member, .*":  said.stepsDown,
+	`Node (\d) has not heard from a majority for a while`: said.stepsDown,
+	`Node (\d) learns that it is no longer a member, .*`:  said.stepsDown,
 
 	// Transactions.
 	`Node (\d) is the coordinator`: func(s said) bool { return s.node().About == "coordinator" },
-	"It runs the transfer on copies .*, and sends each partition its half in a PREPARE message": func(s said) bool {
+	`It runs the transfer on copies .*, and sends each partition its half in a PREPARE message`: func(s said) bool {
 		return s.sent(1, 2, "PREPARE", s.now()) && s.sent(1, 3, "PREPARE", s.now())
 	},
-	"The (PREPARE|FINISH) for node (\\d) is lost": func(s said) bool { return s.lost(1, s.who(2), s.groups[1], s.now()) },
-	`Node (\d) has PREPARE in its log`:            func(s said) bool { return s.logs(s.who(1), "PREPARE", s.at) },
-	"It locks (\\w+) and votes yes, but does not change the balance yet": func(s said) bool {
+	`The (PREPARE|FINISH) for node (\d) is lost`: func(s said) bool { return s.lost(1, s.who(2), s.groups[1], s.now()) },
+	`Node (\d) has PREPARE in its log`:           func(s said) bool { return s.logs(s.who(1), "PREPARE", s.at) },
+	`It locks (\w+) and votes yes, but does not change the balance yet`: func(s said) bool {
 		node := accountNode[s.groups[1]]
 		return s.locked(node, s.at) && s.card(node, s.at).Value == s.card(node, 0).Value && s.sent(node, 1, "yes", s.now())
 	},
@@ -203,7 +203,7 @@ var meanings = map[string]func(s said) bool{
 	`Node (\d) sends FINISH to both`: func(s said) bool {
 		return s.sent(s.who(1), 2, "FINISH", s.now()) && s.sent(s.who(1), 3, "FINISH", s.now())
 	},
-	"Node (\\d) (applies|drops) its half and releases the lock: (\\w+) = (\\d+)": func(s said) bool {
+	`Node (\d) (applies|drops) its half and releases the lock: (\w+) = (\d+)`: func(s said) bool {
 		changed := s.node().Value != s.nodeBefore().Value
 		return s.who(1) == accountNode[s.groups[3]] && s.node().Value == s.groups[4] &&
 			changed == (s.groups[2] == "applies") && !s.locked(s.who(1), s.at)
@@ -211,18 +211,18 @@ var meanings = map[string]func(s said) bool{
 	`Node (\d) has won the election in partition 0, so it is the new coordinator`: func(s said) bool {
 		return s.marked(s.who(1), "leads", s.now()) && strings.HasPrefix(s.node().About, "coordinator")
 	},
-	"It sends FENCE to each partition to find out how far the transfer got": func(s said) bool {
+	`It sends FENCE to each partition to find out how far the transfer got`: func(s said) bool {
 		return len(s.marks(anyone, "asked", since(s.at))) == 2 && s.sent(s.leader(s.at), anyone, "FENCE", since(s.at))
 	},
-	"Node (\\d) will now reject the old coordinator": func(s said) bool { return s.logs(s.who(1), "FENCE", s.at) },
-	"It reports the transfer's status for (\\w+): (.*)": func(s said) bool {
+	`Node (\d) will now reject the old coordinator`: func(s said) bool { return s.logs(s.who(1), "FENCE", s.at) },
+	`It reports the transfer's status for (\w+): (.*)`: func(s said) bool {
 		node := accountNode[s.groups[1]]
 		coordinator := s.leader(s.at)
 		changed := s.card(node, s.at).Value != s.card(node, 0).Value
 		return s.groups[2] == choose(s.locked(node, s.at), "prepared", choose(changed, "applied", "never seen")) &&
 			(node == coordinator || s.sent(node, coordinator, s.groups[2], s.now()))
 	},
-	"The new coordinator decides to (commit|abort)": func(s said) bool {
+	`The new coordinator decides to (commit|abort)`: func(s said) bool {
 		node := s.marks(anyone, "value", s.now())[0].Place
 		return (s.card(node, s.at).Value != s.card(node, 0).Value) == (s.groups[1] == "commit")
 	},
@@ -230,37 +230,37 @@ var meanings = map[string]func(s said) bool{
 	// Membership changes.
 	`The operator removes node (3) from the cluster`: func(s said) bool { return s.node().Role != "spare" },
 	`The new node becomes a learner: .*`:             func(s said) bool { return !s.marked(4, "leads", until(s.at)) },
-	"(In a single step, the voters change from .* to nodes 1, 2 and 4|The change starts)": func(s said) bool {
+	`(In a single step, the voters change from .* to nodes 1, 2 and 4|The change starts)`: func(s said) bool {
 		return s.marked(4, "leads", s.now()) && (s.order.Bug == "") == (s.groups[1] == "The change starts")
 	},
-	"From now on, the voters are nodes 1, 2 and 4": func(s said) bool { return s.marked(3, "odd", until(s.at)) },
+	`From now on, the voters are nodes 1, 2 and 4`: func(s said) bool { return s.marked(3, "odd", until(s.at)) },
 
 	// Restarts and snapshots.
 	`Node (\d) starts(?: again|, too)`: func(s said) bool {
 		return s.marked(s.who(1), "start", period{s.at - 100, s.at + 100})
 	},
-	"It loads (its newest snapshot|.* initial snapshot), and then replays \\d+ \\w+ from its log": func(s said) bool {
+	`It loads (its newest snapshot|.* initial snapshot), and then replays \d+ \w+ from its log`: func(s said) bool {
 		starts := s.marks(anyone, "start", until(s.at))
 		return s.marked(starts[len(starts)-1].Place, "snap", until(s.at)) == (s.groups[1] == "its newest snapshot")
 	},
 	`Node (\d) writes a snapshot.*`: func(s said) bool { return s.marked(s.who(1), "snap", s.now()) },
-	"Node (\\d) (?:fails to start|detects a fatal error and stops)": func(s said) bool {
+	`Node (\d) (?:fails to start|detects a fatal error and stops)`: func(s said) bool {
 		return s.marked(s.who(1), "down", s.now()) && s.card(s.who(1), end).Role == "down"
 	},
-	"Node (\\d) detects that the leader is missing some of its committed entries": func(s said) bool {
+	`Node (\d) detects that the leader is missing some of its committed entries`: func(s said) bool {
 		return s.marked(s.who(1), "down", s.now())
 	},
-	"It halts, but keeps its files": func(s said) bool {
+	`It halts, but keeps its files`: func(s said) bool {
 		halted := s.marks(anyone, "down", s.now())[0].Place
 		return s.card(halted, end).Value == s.card(halted, s.at).Value
 	},
 
 	// Placement.
-	"A hash maps each key to one of (\\d+) partitions": func(s said) bool {
+	`A hash maps each key to one of (\d+) partitions`: func(s said) bool {
 		return len(s.Ring.Owners) == number(s.groups[1])
 	},
 	`Each node has four points on the ring, .*`: func(s said) bool { return len(s.Ring.Points) == 4*s.Nodes },
-	"A partition belongs to the next point clockwise": func(s said) bool {
+	`A partition belongs to the next point clockwise`: func(s said) bool {
 		for i, owner := range s.Ring.Owners {
 			if s.clockwise(i, s.Nodes-1) != owner {
 				return false
@@ -268,7 +268,7 @@ var meanings = map[string]func(s said) bool{
 		}
 		return true
 	},
-	"It adds four points of its own, and takes over the partitions just before them": func(s said) bool {
+	`It adds four points of its own, and takes over the partitions just before them`: func(s said) bool {
 		for i := range s.Ring.Owners {
 			if s.sent(anyone, s.Nodes, fmt.Sprint("partition ", i+1), always) != (s.clockwise(i, s.Nodes) == s.Nodes) {
 				return false
@@ -277,7 +277,7 @@ var meanings = map[string]func(s said) bool{
 		return true
 	},
 	`The nodes take turns: .*`: func(s said) bool { return s.Ring.Owners[0] == 1 && s.Ring.Owners[1] == 2 },
-	"The nodes hold (.*) partitions": func(s said) bool {
+	`The nodes hold (.*) partitions`: func(s said) bool {
 		list := strings.NewReplacer(",", "", " and", "").Replace(s.groups[1])
 		return "["+list+"]" == fmt.Sprint(s.shares(len(strings.Fields(list)), s.at))
 	},
@@ -289,14 +289,14 @@ var meanings = map[string]func(s said) bool{
 		return s.Ring.Owners[number(s.groups[1])-1] == s.who(2) &&
 			s.sent(s.who(2), s.who(3), "partition "+s.groups[1], s.now())
 	},
-	"In total, (\\d+) of 12 partitions moved": func(s said) bool { return len(s.Arrows) == number(s.groups[1]) },
+	`In total, (\d+) of 12 partitions moved`: func(s said) bool { return len(s.Arrows) == number(s.groups[1]) },
 
 	// These sentences only elaborate on a sentence that is checked above.
-	"Clients can still reach it|While it is down, .*|Her app is suspended .*|No reply arrives.*": explains,
-	"Was the request lost, or the reply\\?|It rejects the request|It steps down, because .*":     explains,
-	"Until it is complete, .*|The change is complete|It reports: .*":                             explains,
-	"Its memory is empty, .*|It no longer needs the log .*|Each node does this when .*":          explains,
-	"VegaDB starts with a ring .*|With one more node in the rotation, .*":                        explains,
+	`Clients can still reach it|While it is down, .*|Her app is suspended .*|No reply arrives.*`: explains,
+	`Was the request lost, or the reply\?|It rejects the request|It steps down, because .*`:      explains,
+	`Until it is complete, .*|The change is complete|It reports: .*`:                             explains,
+	`Its memory is empty, .*|It no longer needs the log .*|Each node does this when .*`:          explains,
+	`VegaDB starts with a ring .*|With one more node in the rotation, .*`:                        explains,
 }
 
 // accountNode maps each account to the node that leads its partition.

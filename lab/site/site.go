@@ -61,7 +61,7 @@ func WritePage(dir string, recorded experiments.Recordings) error {
 
 // WriteSimulator builds the simulator for browsers, and compresses it if it has changed.
 func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
-	wasm, err := cached()
+	wasm, err := wasmCachePath()
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
 // cached returns the path of the uncompressed WebAssembly binary. The file is kept in the user's
 // cache directory, so that the Go toolchain rebuilds it only when the source changes. Each checkout
 // has its own file.
-func cached() (string, error) {
+func wasmCachePath() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err

@@ -13,7 +13,7 @@ func TestCluster_LosesNothingAndIsLinearizableWhileNodesAreKilled(t *testing.T) 
 	killtest.KillNodes(t)
 }
 
-func TestCluster_ChecksNoticeNodesThatForget(t *testing.T) {
+func TestCluster_ChecksDetectErasedDisks(t *testing.T) {
 	t.Parallel()
 	killtest.EraseDisks(t)
 }

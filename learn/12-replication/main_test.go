@@ -10,6 +10,6 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
-func TestReplication_FollowsTheRulesThroughCrashesAndCuts(t *testing.T) {
+func TestReplication_FollowsTheRulesThroughCrashesAndPartitions(t *testing.T) {
 	simulator.Report(t, raftgrader.Grade(parts()))
 }

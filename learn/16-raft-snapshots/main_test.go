@@ -10,6 +10,6 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
-func TestSnapshots_FollowTheRulesThroughCrashesAndCuts(t *testing.T) {
+func TestSnapshots_FollowTheRulesThroughCrashesAndPartitions(t *testing.T) {
 	simulator.Report(t, raftgrader.Grade(parts()))
 }

@@ -10,6 +10,6 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
-func TestMembership_FollowsTheRulesThroughCrashesAndCuts(t *testing.T) {
+func TestMembership_FollowsTheRulesThroughCrashesAndPartitions(t *testing.T) {
 	simulator.Report(t, raftgrader.Grade(parts()))
 }

@@ -26,8 +26,8 @@ func grade(dir string, numbers []string, out io.Writer) error {
 		return fmt.Errorf("DIR must be the root directory of the student's handout: %w", err)
 	}
 	for _, s := range steps {
-		if s.isOut() {
-			return s.errStillOut()
+		if s.inProgress() {
+			return s.errInProgress()
 		}
 	}
 	var chosen []step

@@ -117,8 +117,8 @@ func copyToHandout(path, dir string) error {
 		if path != s.path(s.File) {
 			continue
 		}
-		if s.isOut() {
-			return s.errStillOut()
+		if s.inProgress() {
+			return s.errInProgress()
 		}
 		if content, err = s.stub(content); err != nil {
 			return err
@@ -131,6 +131,6 @@ func copyToHandout(path, dir string) error {
 	return os.WriteFile(target, content, info.Mode().Perm()|0o200)
 }
 
-func (s step) errStillOut() error {
+func (s step) errInProgress() error {
 	return fmt.Errorf("step %d contains your own version. First run: go run ./learn/exercise %[1]d restore", s.Number)
 }

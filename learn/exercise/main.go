@@ -72,7 +72,7 @@ func run(args []string, out io.Writer) error {
 	case isHandout():
 		return errHandout
 	case len(args) == 1:
-		return s.takeOut(out)
+		return s.begin(out)
 	case len(args) == 2 && args[1] == "solution":
 		return s.printSolution(out)
 	case len(args) == 2 && args[1] == "restore":
@@ -98,15 +98,15 @@ func (s step) path(name string) string {
 
 // inProgress reports whether the step's solution has been replaced with a stub or with the
 // student's code.
-func (s step) isOut() bool {
+func (s step) inProgress() bool {
 	_, err := os.Stat(s.path("solution.txt"))
 	return err == nil
 }
 
 // begin replaces the solution with a stub. It saves the original file first, so that a failure
 // cannot lose it.
-func (s step) takeOut(out io.Writer) error {
-	if s.isOut() {
+func (s step) begin(out io.Writer) error {
+	if s.inProgress() {
 		return fmt.Errorf("step %d is already in progress, so nothing was changed.\n"+
 			"To start over, first run: go run ./learn/exercise %[1]d restore", s.Number)
 	}
@@ -128,7 +128,7 @@ func (s step) takeOut(out io.Writer) error {
 	fmt.Fprintf(out, "  solution: go run ./learn/exercise %d solution\n", s.Number)
 	fmt.Fprintf(out, "  restore:  go run ./learn/exercise %d restore\n", s.Number)
 	for _, earlier := range steps {
-		if earlier.Number < s.Number && earlier.isOut() {
+		if earlier.Number < s.Number && earlier.inProgress() {
 			fmt.Fprintf(out, "Step %d still uses your version. Later steps may depend on it, so make sure "+
 				"that its tests pass.\n",
 				earlier.Number)
@@ -144,11 +144,11 @@ func (s step) stub(source []byte) ([]byte, error) {
 	if err != nil || s.Function == "" {
 		return hint, err
 	}
-	heart, err := s.findHeart(source)
+	solution, err := s.findSolution(source)
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(source[:heart.body], []byte("{\n"), hint, []byte("}"), source[heart.end:]), nil
+	return slices.Concat(source[:solution.body], []byte("{\n"), hint, []byte("}"), source[solution.end:]), nil
 }
 
 func (s step) printTask(out io.Writer) {
@@ -165,11 +165,11 @@ func (s step) printSolution(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	heart, err := s.findHeart(source)
+	solution, err := s.findSolution(source)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "%s\n", source[heart.start:heart.end])
+	_, err = fmt.Fprintf(out, "%s\n", source[solution.start:solution.end])
 	return err
 }
 
@@ -212,7 +212,7 @@ type span struct{ start, body, end int }
 
 // findSolution locates the code that the student writes, which is either one function or the whole
 // of source.
-func (s step) findHeart(source []byte) (span, error) {
+func (s step) findSolution(source []byte) (span, error) {
 	if s.Function == "" {
 		return span{end: len(bytes.TrimSpace(source))}, nil
 	}

@@ -59,7 +59,7 @@ func write(t *testing.T, name string, content []byte) {
 
 // For every step, the stub must be formatted and must compile, and the step's tests must fail with
 // useful advice rather than panic. Restoring the step must then reproduce the original file.
-func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
+func TestExercise_StubsCompileAndFailWithAdvice(t *testing.T) {
 	advice := map[int]string{
 		1:  "take them as a big-endian length",
 		2:  "has the status NotFound",
@@ -90,8 +90,8 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		original := read(t, file)
 		solution := mustRun(t, number, "solution")
 		mustRun(t, number)
-		hollow := read(t, file)
-		if formatted, err := format.Source(hollow); err != nil || !bytes.Equal(formatted, hollow) {
+		stubbed := read(t, file)
+		if formatted, err := format.Source(stubbed); err != nil || !bytes.Equal(formatted, stubbed) {
 			t.Errorf("step %d: the stubbed file is not gofmt-formatted (error: %v)", s.Number, err)
 		}
 
@@ -121,7 +121,7 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 	}
 }
 
-func TestExercise_NamesEarlierStepsThatAreStillOut(t *testing.T) {
+func TestExercise_ListsEarlierStepsInProgress(t *testing.T) {
 	inCopy(t)
 	mustRun(t, "1")
 	mustRun(t, "4")

@@ -174,11 +174,11 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 				s.Function = inWholeFile[s.Number]
 			}
 			source := read(t, s.path(s.File))
-			heart, err := s.findHeart(source)
+			solution, err := s.findSolution(source)
 			if err != nil {
 				t.Fatal(err)
 			}
-			head, rest := string(source[:heart.body+1]), string(source[heart.body+1:])
+			head, rest := string(source[:solution.body+1]), string(source[solution.body+1:])
 			problem, err := s.grade(submit(t, s, head+h.code+rest))
 			if err != nil {
 				t.Fatal(err)

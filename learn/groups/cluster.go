@@ -75,7 +75,7 @@ type process[Op, Reply any] struct{ Driver[Op, Reply] }
 type call[Op, Reply any] struct {
 	op     Op
 	sender *process[Op, Reply]
-	repetition
+	redundant
 }
 
 func (c call[Op, Reply]) String() string { return fmt.Sprint(c.op) }
@@ -84,15 +84,15 @@ func (c call[Op, Reply]) String() string { return fmt.Sprint(c.op) }
 type response[Op, Reply any] struct {
 	call  call[Op, Reply]
 	reply Reply
-	repetition
+	redundant
 }
 
 func (r response[Op, Reply]) String() string { return fmt.Sprintf("%v, for %v", r.reply, r.call) }
 
 // redundant is true for a message that has been sent so many times that diagrams can omit it.
-type repetition bool
+type redundant bool
 
-func (r repetition) Routine() bool { return bool(r) }
+func (r redundant) Routine() bool { return bool(r) }
 
 // NewCluster returns a cluster for one run.
 func NewCluster[Op Message[Op], Reply Message[Reply]](w *simulator.World, judge Judge[Op, Reply]) *Cluster[Op, Reply] {
@@ -169,7 +169,7 @@ func (c *Cluster[Op, Reply]) Receive(from, to int, message any) {
 	switch m := message.(type) {
 	case call[Op, Reply]:
 		reply := c.commit(to, m.op)
-		repeated := c.repeats(to, from, m.op, reply) && m.repetition
+		repeated := c.repeats(to, from, m.op, reply) && m.redundant
 		if !repeated {
 			c.world.Note("replies %v", reply)
 		}
@@ -203,7 +203,7 @@ func (c *Cluster[Op, Reply]) State(node int) simulator.State {
 
 // repeats counts a message and reports whether it has been sent so many times that diagrams can
 // omit it.
-func (c *Cluster[Op, Reply]) repeats(from, to int, content ...fmt.Stringer) repetition {
+func (c *Cluster[Op, Reply]) repeats(from, to int, content ...fmt.Stringer) redundant {
 	if !c.world.Tracing() {
 		return false
 	}

@@ -13,14 +13,14 @@ import (
 // diagram under the given file name in the directory vega-data-learn. It returns an error if the
 // run broke a rule.
 func Show(result *simulator.Result, events []string, file, title string) error {
-	const folder = "vega-data-learn"
+	const dir = "vega-data-learn"
 	for _, event := range events {
 		fmt.Println(event)
 	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	file = path.Join(folder, file)
+	file = path.Join(dir, file)
 	if _, err := result.Save(file, cmp.Or(result.Rule, title)); err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 
 // This test feeds synthetic samples to the watcher. A long test in package exercise inserts a real
 // endless loop into each step.
-func TestWatcher_TellsAStuckCallFromASlowMachine(t *testing.T) {
+func TestWatcher_DistinguishesAStuckCallFromASlowMachine(t *testing.T) {
 	for _, c := range []struct {
 		name         string
 		state, other string // the states of the student's goroutine and of a second goroutine

@@ -302,7 +302,7 @@ func (c *testCluster) check() (lost []string, report history.Report) {
 			lost = append(lost, key)
 		}
 	}
-	return lost, history.Check(c.recorder.History(), history.Options{MinimiseTime: time.Second})
+	return lost, history.Check(c.recorder.History(), history.Options{MinimizeTime: time.Second})
 }
 
 // checked adapts a protocol.Store to the history.Store interface, and counts successful operations.

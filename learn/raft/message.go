@@ -57,21 +57,21 @@ type Message struct {
 // String formats the message for a diagram. The notation "2@1" means the entry with index 2 and
 // term 1.
 func (m Message) String() string {
-	answer := map[bool]string{true: "yes", false: "no"}[m.OK]
+	yesNo := map[bool]string{true: "yes", false: "no"}[m.OK]
 	switch m.Kind {
 	case 0:
 		return "no message"
 	case VoteRequest:
 		return fmt.Sprintf("VoteRequest(term %d, last entry %d@%d)", m.Term, m.LastIndex, m.LastTerm)
 	case VoteReply:
-		return fmt.Sprintf("VoteReply(term %d, %s)", m.Term, answer)
+		return fmt.Sprintf("VoteReply(term %d, %s)", m.Term, yesNo)
 	case Heartbeat:
 		return fmt.Sprintf("Heartbeat(term %d)", m.Term)
 	case Append:
 		return fmt.Sprintf("Append(term %d, after %d@%d, entries %v, commit %d)",
 			m.Term, m.PrevIndex, m.PrevTerm, Terms(m.Entries), m.Commit)
 	case AppendReply:
-		return fmt.Sprintf("AppendReply(term %d, %s, index %d)", m.Term, answer, m.Index)
+		return fmt.Sprintf("AppendReply(term %d, %s, index %d)", m.Term, yesNo, m.Index)
 	case Confirm:
 		return fmt.Sprintf("Confirm(term %d, round %d)", m.Term, m.Round)
 	case ConfirmReply:

@@ -193,7 +193,7 @@ func (n *Node) flush() {
 	}
 	if n.reads != nil {
 		saved := n.LastIndex()
-		n.answerReads()
+		n.completeReads()
 		// Reads.Ready proposed an entry, which must be saved too.
 		if n.LastIndex() > saved {
 			n.save()

@@ -102,8 +102,8 @@ func (n *Node) apply(command Command) {
 	if command.Origin == n.ID {
 		n.finishWrite(command, reply)
 	} else {
-		answered := Command{Client: command.Client, Seq: command.Seq}
-		n.Send(Message{Kind: Result, To: command.Origin, Command: answered, Reply: reply})
+		completed := Command{Client: command.Client, Seq: command.Seq}
+		n.Send(Message{Kind: Result, To: command.Origin, Command: completed, Reply: reply})
 	}
 }
 
@@ -132,7 +132,7 @@ func (n *Node) Read(done func(error)) {
 }
 
 // completeReads calls done for each waiting read that is ready or has failed.
-func (n *Node) answerReads() {
+func (n *Node) completeReads() {
 	var ready []int
 	if n.Role == Leader {
 		ready = n.reads.Ready()

@@ -74,8 +74,8 @@ func (c *cluster) Finish() {
 	case c.finish != nil:
 		c.finish(c)
 	case c.scripted:
-		if c.unanswered > 0 {
-			c.Fail(RuleReadAnswer, "The leader's messages were lost for a moment, and it never served the "+
+		if c.unservedReads > 0 {
+			c.Fail(RuleServeRead, "The leader's messages were lost for a moment, and it never served the "+
 				"read. It must resend Confirm, and it must commit an entry from its own term even if "+
 				"no client writes.")
 		}
@@ -92,7 +92,7 @@ func (c *cluster) Finish() {
 		if n.Log[n.LastIndex()].Term != n.Term {
 			hint = "It has no entry from its own term to commit, so it must propose an empty command."
 		}
-		c.Fail(RuleReadAnswer, "Node %d has been the leader of term %d for %d ticks on a perfect network, "+
+		c.Fail(RuleServeRead, "Node %d has been the leader of term %d for %d ticks on a perfect network, "+
 			"but has not served a read. Its log is %s and its commit index is %d. %s",
 			n.ID, n.Term, c.Now()-p.since, show(n.Log), n.Commit, hint)
 	default:

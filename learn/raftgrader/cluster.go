@@ -20,12 +20,12 @@ type cluster struct {
 	nodes []*node // by ID
 	steps int     // counts the calls into nodes, which gives all events a total order
 
-	elections  int
-	leaders    map[int]int          // the leader of each term
-	leaderLogs map[int][]raft.Entry // the leader's log in each term
-	committed  []commitment         // the committed entries, by index
-	unanswered int                  // the number of reads that have not been served
-	calm       calm
+	elections     int
+	leaders       map[int]int          // the leader of each term
+	leaderLogs    map[int][]raft.Entry // the leader's log in each term
+	committed     []commitment         // the committed entries, by index
+	unservedReads int                  // the number of reads that have not been served
+	calm          calm
 }
 
 // node is one of the student's nodes, together with the grader's observations of it. It persists
@@ -67,7 +67,7 @@ type stream struct {
 // peerReplies summarizes the messages that a node has received from one peer in one term.
 type peerReplies struct {
 	voted    bool
-	answered bool // whether the peer has replied to an Append
+	replied  bool // whether the peer has replied to an Append
 	matched  int  // the highest index that the peer has confirmed
 	lastSent int  // the value of cluster.steps when the peer sent its newest message
 }
@@ -306,7 +306,7 @@ func (c *cluster) Receive(from, to int, message any) {
 			replies.voted = true
 		}
 		if m.Kind == raft.AppendReply {
-			replies.answered = true
+			replies.replied = true
 		}
 		if m.Kind == raft.AppendReply && m.OK {
 			c.noteLearner(n, m.Message)

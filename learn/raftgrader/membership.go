@@ -12,7 +12,7 @@ import (
 const (
 	// maxOverdueTicks is how long a leader may delay the next step of a membership change once that
 	// step is due.
-	patienceTicks = raft.ElectionTicks
+	maxOverdueTicks = raft.ElectionTicks
 	// maxEmptyEntries limits the empty commands that a leader may propose in one term. A correct
 	// leader needs far fewer.
 	maxEmptyEntries = 5
@@ -88,22 +88,22 @@ func (c *cluster) blameQuorum(n *node, step int, format string, args ...any) {
 		return
 	}
 	config, _ := c.latest(n)
-	damage := fmt.Sprintf("Node %d %s. ", n.ID, fmt.Sprintf(format, args...))
+	symptom := fmt.Sprintf("Node %d %s. ", n.ID, fmt.Sprintf(format, args...))
 	commit := n.Commit
 	// An incorrect Quorum may depend on the commit index, so restore the value that it had before
 	// the decision.
 	n.Commit = n.seen.Commit
-	c.checkQuorum(n, damage)
+	c.checkQuorum(n, symptom)
 	n.Commit = commit
 	c.Fail(RuleUseQuorum, "%sIts configuration is %v. Your Membership.Quorum is correct, so look at your "+
 		"step %d. Does it still compare a count with Nodes/2? Call Quorum there instead, with a function "+
 		`that also returns true for the node's own ID. See "Prepare steps 11 to 13" in the README for step 17.`,
-		damage, config, step)
+		symptom, config, step)
 }
 
 // checkQuorum calls the student's Quorum method with every possible set of nodes and checks the
 // results. If one is wrong, the failure message starts with symptom.
-func (c *cluster) checkQuorum(n *node, damage string) {
+func (c *cluster) checkQuorum(n *node, symptom string) {
 	misjudged := func(config raft.Configuration) (raft.Set, bool) {
 		// Node IDs start at 1, so bit 0 is always clear.
 		for s := raft.Set(0); s < 1<<(c.Nodes()+1); s += 2 {
@@ -141,7 +141,7 @@ func (c *cluster) checkQuorum(n *node, damage string) {
 	}
 	c.Fail(rule, "%sThe latest configuration of node %d is %v. When exactly the nodes %v agree, its Quorum "+
 		"returns %t, although they include %s.%s",
-		damage, n.ID, config, supporters, !decides(config, supporters), strings.Join(shares, " and "), hint)
+		symptom, n.ID, config, supporters, !decides(config, supporters), strings.Join(shares, " and "), hint)
 }
 
 // ruleForConfiguration returns the rule that best explains why a node uses the wrong configuration at an index.
@@ -187,7 +187,7 @@ func (c *cluster) checkConfiguration(n *node) {
 			"previous one was %v. The node's commit index is %d. Its MayCampaign returns %t.",
 			n.ID, config, index, previous, n.Commit, !isNeeded)
 	}
-	if !c.showDamage {
+	if !c.showHarm {
 		c.checkQuorum(n, "")
 	}
 }
@@ -353,7 +353,7 @@ func (c *cluster) checkProgress(n *node, length int) {
 		return
 	}
 	n.overdue++
-	if n.overdue > patienceTicks {
+	if n.overdue > maxOverdueTicks {
 		c.Fail(rule, "Node %d is the leader of term %d with the configuration %v, from index %d, and "+
 			"commit index %d. It has made no progress for %d ticks. %s",
 			n.ID, n.Term, config, index, n.Commit, n.overdue, task)

@@ -32,7 +32,7 @@ func twoOfThree() scenario {
 	s.finish = func(c *cluster) {
 		if n := c.nodes[1]; n.Commit < n.LastIndex() {
 			c.blameQuorum(n, 12, "never committed index %d, although node 2 also has that entry", n.LastIndex())
-		} else if c.unanswered > 0 {
+		} else if c.unservedReads > 0 {
 			c.blameQuorum(n, 13, "never served the read, although node 2 is reachable")
 		}
 	}
@@ -56,7 +56,7 @@ func (s *script) forgetLeader(node int) *script {
 
 // plainChanges replaces, adds and removes voters without any faults.
 func plainChanges() scenario {
-	s := scenario{showDamage: true}
+	s := scenario{showHarm: true}
 	for _, target := range []change{changeTo(3, 4, 5), changeTo(1, 2, 3, 4), changeTo(2, 3)} {
 		s.plans = append(s.plans, newScript().ask(1, target).withCalm())
 	}
@@ -84,7 +84,7 @@ func brokenVoter() scenario {
 // busyChange adds a node while a client writes in every tick, so the leader's last entry is never committed.
 func busyChange() scenario {
 	s := newScript().ask(1, changeTo(1, 2, 4))
-	for range 4 * patienceTicks {
+	for range 4 * maxOverdueTicks {
 		s.write(1, 1).wait(1)
 	}
 	result := s.scripted(machines)

@@ -117,7 +117,7 @@ func (c *cluster) checkLeaderLog(n *node) {
 		if !fits || n.Log[m.PrevIndex].Term != m.PrevTerm || !slices.Equal(m.Entries, n.Log[m.PrevIndex+1:end]) {
 			c.Fail(RuleSendOwnLog, "Node %d has the log %s, but sent %v.", n.ID, show(n.Log), m)
 		}
-		if m.PrevIndex < n.inherited && !n.repliesOf(m.To).answered {
+		if m.PrevIndex < n.inherited && !n.repliesOf(m.To).replied {
 			c.Fail(RuleFirstGuess, "Node %d was elected with last index %d, but sent %v to node %d, which "+
 				"has not rejected an Append in this term. Most followers already have those entries. Does "+
 				"Lead initialize the next index for every follower?",
@@ -205,7 +205,7 @@ func (c *cluster) checkLeaderCommit(n *node) {
 	tooEarly := term != n.Term
 	if tooEarly {
 		c.Note("commits an entry from term %d, although its own term is %d", term, n.Term)
-		if !c.showDamage {
+		if !c.showHarm {
 			c.Fail(RuleCommitOwnTerm, "Node %d is the leader of term %d, but committed index %d, which is "+
 				"from term %d. A later leader could still overwrite that entry.", n.ID, n.Term, n.Commit, term)
 		}

@@ -64,7 +64,7 @@ const (
 
 	RuleReadQuorum  = "A leader may serve a read only if a majority has confirmed its term since the read arrived."
 	RuleReadOwnTerm = "A leader may serve a read only after it has committed an entry from its own term."
-	RuleReadAnswer  = "A leader that can reach a majority must serve a read, even without writes or " +
+	RuleServeRead   = "A leader that can reach a majority must serve a read, even without writes or " +
 		"after message loss."
 
 	RuleOnce      = "A write must be executed only once, however often and however late it appears in the log."

@@ -113,7 +113,7 @@ func (c *cluster) write(n *node, data string) {
 func (c *cluster) read(n *node, finished func(error)) {
 	arrived := c.steps + 1
 	tick := c.Now()
-	c.unanswered++
+	c.unservedReads++
 	done := func(err error) {
 		defer finished(err)
 		if err != nil {
@@ -121,7 +121,7 @@ func (c *cluster) read(n *node, finished func(error)) {
 			return
 		}
 		c.Note("serves the read from tick %d", tick)
-		c.unanswered--
+		c.unservedReads--
 		// The current event may have appended a configuration that n.Log does not include yet.
 		n.Log = append(n.Log, n.Core.Log[len(n.Log):]...)
 		confirmed := n.supporters(func(r *peerReplies) bool { return r.lastSent > arrived })

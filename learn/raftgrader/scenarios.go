@@ -25,7 +25,7 @@ type scenario struct {
 	scripted bool
 	// showHarm tolerates certain mistakes until they cause harm, which results in a more
 	// instructive diagram.
-	showDamage bool
+	showHarm bool
 	// reliable indicates that there are no faults, so a learner that has caught up also stays up to
 	// date.
 	reliable bool
@@ -177,8 +177,8 @@ func bareMajority(content any) scenario {
 	plan := simulator.Plan{Nodes: 5, Ticks: 10 + raft.RequestTicks, Events: events, Fixed: true}
 	finish := func(c *cluster) {
 		const advice = "Three of the five nodes are running, which is a majority. Does the leader count itself?"
-		if n := c.nodes[1]; c.unanswered > 0 {
-			c.Fail(RuleReadAnswer, "Node 1 never served the read. %s", advice)
+		if n := c.nodes[1]; c.unservedReads > 0 {
+			c.Fail(RuleServeRead, "Node 1 never served the read. %s", advice)
 		} else if n.Commit < n.LastIndex() {
 			c.Fail(RuleCommit, "Node 1 never committed index %d. %s", n.LastIndex(), advice)
 		}
@@ -210,7 +210,7 @@ func figure8() scenario {
 		request(51, 3, timeout{}),
 	}
 	plan := simulator.Plan{Nodes: 3, Ticks: 70, Events: events, Fixed: true}
-	return scenario{plans: []simulator.Plan{plan}, scripted: true, showDamage: true}
+	return scenario{plans: []simulator.Plan{plan}, scripted: true, showHarm: true}
 }
 
 // secondLeadership reelects a former leader after its log has been overwritten. The confirmations

@@ -97,7 +97,7 @@ func retryAfterRestart() scenario {
 	s := newScript(event(1, simulator.Crash, 3)).write(2, 1).settle().write(1, enoughWrites).settle()
 	s.fault(simulator.Crash, 1).fault(simulator.Restart, 1).elect(1).ask(1, lateCopy{raft.Forward, 2}).settle()
 	result := s.scripted(3)
-	result.showDamage = true
+	result.showHarm = true
 	return result
 }
 

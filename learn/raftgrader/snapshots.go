@@ -262,7 +262,7 @@ func (c *cluster) checkCompaction(n *node) {
 			"returned when Compact was called with that index. The node has applied its log up to index %d.",
 			n.ID, s.Index, s.Table, n.seen.Commit)
 	}
-	if !c.showDamage {
+	if !c.showHarm {
 		c.checkSessions(n)
 	}
 }

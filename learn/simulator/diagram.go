@@ -225,9 +225,9 @@ func (r *Result) HTML(title string) string {
 	if _, omitted := r.rows(maxRows); omitted > 0 {
 		legend += fmt.Sprintf(" The first %d steps are also left out.", omitted)
 	}
-	colour := "good"
+	color := "good"
 	if r.Rule != "" {
-		colour = "bad"
+		color = "bad"
 		legend += ` The rule is broken in <a href="#end">the last row</a>.`
 	}
 	return fmt.Sprintf(`<!doctype html>
@@ -241,5 +241,5 @@ section { background: var(--card); border-left: 5px solid var(--%[2]s); padding:
 <main><section><h1>%[1]s</h1><p>%[3]s</p></section><p class="legend">%[4]s</p>
 %[5]s
 <p id="end">%[3]s</p></main></html>
-`, html.EscapeString(title), colour, html.EscapeString(r.Detail), legend, r.SVG())
+`, html.EscapeString(title), color, html.EscapeString(r.Detail), legend, r.SVG())
 }

@@ -54,7 +54,7 @@ func TestRun_IsDeterminedByThePlan(t *testing.T) {
 	}
 }
 
-func TestRun_DeliversNothingAcrossACut(t *testing.T) {
+func TestRun_DeliversNothingAcrossAPartition(t *testing.T) {
 	var system *forgetful
 	Run(Plan{Nodes: 3, Ticks: 5, Events: []Event{
 		{At: 1, Kind: Cut, Nodes: []int{1}},

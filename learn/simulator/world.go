@@ -66,10 +66,10 @@ type World struct {
 
 // host holds the simulator's state for one node.
 type host struct {
-	up, cutOff bool
-	random     *rand.Rand
-	leadsSince int // the value of World.steps when the node became a leader, or 0 if it is not one
-	state      State
+	up, isolated bool
+	random       *rand.Rand
+	leadsSince   int // the value of World.steps when the node became a leader, or 0 if it is not one
+	state        State
 }
 
 // packet is a message in flight.
@@ -203,9 +203,9 @@ func (w *World) execute(event Event) {
 	nodes := w.resolve(event.Nodes)
 	switch event.Kind {
 	case Cut, Heal:
-		wasCut := slices.ContainsFunc(w.nodes, func(h host) bool { return h.cutOff })
+		wasCut := slices.ContainsFunc(w.nodes, func(h host) bool { return h.isolated })
 		for node := range w.nodes {
-			w.nodes[node].cutOff = event.Kind == Cut && slices.Contains(nodes, node)
+			w.nodes[node].isolated = event.Kind == Cut && slices.Contains(nodes, node)
 		}
 		if event.Kind == Cut && len(nodes) > 0 {
 			announce(fmt.Sprintf("the network is partitioned between %s and the others", w.result.names(nodes)))
@@ -259,7 +259,7 @@ func (w *World) deliver() {
 	}
 }
 
-func (w *World) connected(a, b int) bool { return w.nodes[a].cutOff == w.nodes[b].cutOff }
+func (w *World) connected(a, b int) bool { return w.nodes[a].isolated == w.nodes[b].isolated }
 
 func (w *World) lose(p packet) {
 	if w.tracing && !w.ended {

@@ -22,7 +22,7 @@ import (
 )
 
 // emptyWhenHealthy lists the panels that are expected to show no data for a healthy cluster.
-var emptyWhenWell = map[string]bool{"Errors by command": true}
+var emptyWhenHealthy = map[string]bool{"Errors by command": true}
 
 // TestPrometheus_FillsTheDashboard runs a cluster under load and a Prometheus server that scrapes
 // it. Every dashboard query must return data, every rule must evaluate successfully, and no alert
@@ -38,7 +38,7 @@ func TestPrometheus_FillsTheDashboard(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { cluster.Close(context.Background()) })
-	putLoad(ctx, t, cluster.Addrs())
+	startLoad(ctx, t, cluster.Addrs())
 	api := startPrometheus(t, cluster)
 
 	waitUntil(ctx, t, "three nodes are scraped", func() error {
@@ -51,7 +51,7 @@ func TestPrometheus_FillsTheDashboard(t *testing.T) {
 		for _, query := range queries {
 			waitUntil(ctx, t, fmt.Sprintf("panel %q returns data for %s", title, query), func() error {
 				found, err := api.query(ctx, query)
-				if err == nil && !found && !emptyWhenWell[title] {
+				if err == nil && !found && !emptyWhenHealthy[title] {
 					err = fmt.Errorf("no data")
 				}
 				return err
@@ -63,7 +63,7 @@ func TestPrometheus_FillsTheDashboard(t *testing.T) {
 
 // startLoad writes and reads keys in the background until the test ends, so that the dashboard's
 // rates are nonzero.
-func putLoad(ctx context.Context, t *testing.T, addrs []string) {
+func startLoad(ctx context.Context, t *testing.T, addrs []string) {
 	c, err := client.Open(ctx, client.Options{Addresses: addrs})
 	if err != nil {
 		t.Fatal(err)

@@ -36,7 +36,7 @@ func main() {
 var systems = []string{"linux", "darwin", "windows"}
 
 // licenseFile matches the names of license and notice files.
-var licenceFile = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|patents)([-._].*)?$`)
+var licenseFile = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|patents)([-._].*)?$`)
 
 // notice is a license text and the libraries that use it.
 type notice struct {
@@ -126,7 +126,7 @@ func (p pkg) addNotices(notices []notice) ([]notice, error) {
 			return nil, err
 		}
 		for _, e := range entries {
-			if !e.Type().IsRegular() || !licenceFile.MatchString(e.Name()) || filepath.Ext(e.Name()) == ".go" {
+			if !e.Type().IsRegular() || !licenseFile.MatchString(e.Name()) || filepath.Ext(e.Name()) == ".go" {
 				continue
 			}
 			content, err := os.ReadFile(filepath.Join(dir, e.Name()))

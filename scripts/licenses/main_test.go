@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 )
 
-func TestLicenses_ProgramsCarryTheLicencesOfTheirLibraries(t *testing.T) {
+func TestLicenses_EmbeddedTextIsUpToDate(t *testing.T) {
 	if err := sources.Track("../..", "./cmd/..."); err != nil {
 		t.Fatal(err)
 	}

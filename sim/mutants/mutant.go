@@ -10,7 +10,7 @@ import (
 )
 
 // Dir is the directory that contains the patches, relative to the module root.
-const Folder = "sim/mutants/patches"
+const Dir = "sim/mutants/patches"
 
 // Mutant is a known bug, in the form of a patch, together with the test that must detect it.
 type Mutant struct {
@@ -32,18 +32,18 @@ var header = regexp.MustCompile(`^(?:.+\n)+\nTest: go test (?:-tags (\w+) )?-run
 // Load reads all mutants from the module whose root directory is root, and returns them sorted by
 // name.
 func Load(root string) (all []*Mutant, err error) {
-	files, err := os.ReadDir(filepath.Join(root, Folder))
+	files, err := os.ReadDir(filepath.Join(root, Dir))
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range files {
-		text, err := os.ReadFile(filepath.Join(root, Folder, file.Name()))
+		text, err := os.ReadFile(filepath.Join(root, Dir, file.Name()))
 		if err != nil {
 			return nil, err
 		}
 		m := &Mutant{Name: strings.TrimSuffix(file.Name(), ".patch"), Text: string(text), root: root}
 		if err := m.parse(); err != nil {
-			return nil, fmt.Errorf("%s/%s: %w", Folder, file.Name(), err)
+			return nil, fmt.Errorf("%s/%s: %w", Dir, file.Name(), err)
 		}
 		all = append(all, m)
 	}

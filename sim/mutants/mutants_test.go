@@ -58,7 +58,7 @@ func runsItsTest(t *testing.T, m *Mutant) bool {
 
 func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
 	for _, m := range load(t) {
-		patch := Folder + "/" + m.Name + ".patch"
+		patch := Dir + "/" + m.Name + ".patch"
 		if !runsItsTest(t, m) {
 			t.Errorf("%s: with the build tag %q, package %s has no test named %s. Update the header to "+
 				"name the test that now detects this bug.",
@@ -81,16 +81,16 @@ func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
 // A few bugs are compiled into the production code behind switches, so that the laboratory can
 // enable them. All other bugs must be patches. Every switch needs a constant in package mutant, so
 // checking those constants prevents new switches from being added.
-func TestSwitches_AreOnlyThoseOfTheLaboratory(t *testing.T) {
+func TestSwitches_ExistOnlyForTheLaboratory(t *testing.T) {
 	all := load(t)
 	for _, bug := range mutant.All() {
 		name := bug.String()
 		inExperiment := contain(t, "lab/experiments/*.go", `o\.Bug = .*"`+name+`"`)
 		if !inExperiment && !contain(t, "lab/site/page/free.js", "'"+name+"':") {
-			t.Errorf("the laboratory does not use the switch %s; replace the switch with a patch in %s", name, Folder)
+			t.Errorf("the laboratory does not use the switch %s; replace the switch with a patch in %s", name, Dir)
 		}
 		if !slices.ContainsFunc(all, func(m *Mutant) bool { return m.Name == name }) {
-			t.Errorf("%s has no patch in %s, so no test is known to detect it", name, Folder)
+			t.Errorf("%s has no patch in %s, so no test is known to detect it", name, Dir)
 		}
 	}
 }
@@ -123,10 +123,10 @@ diff --git a/a.go b/a.go
 func apply(t *testing.T, patch, a string) (map[string]string, error) {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.MkdirAll(filepath.Join(dir, Folder), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, Dir), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{Folder + "/sum.patch": patch, "a.go": a, "b.go": "b\nsix\n"} {
+	for name, text := range map[string]string{Dir + "/sum.patch": patch, "a.go": a, "b.go": "b\nsix\n"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -146,7 +146,7 @@ func TestApply_FindsHunksByTheirText(t *testing.T) {
 	}
 }
 
-func TestApply_RefusesAPatchThatDoesNotFit(t *testing.T) {
+func TestApply_RejectsInvalidPatches(t *testing.T) {
 	const fits = "a\none\ntwo\n\nfour\nfive\n"
 	head, _, _ := strings.Cut(example, "diff")
 	for name, c := range map[string]struct{ patch, file, want string }{

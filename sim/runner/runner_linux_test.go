@@ -45,9 +45,9 @@ func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 // passUntil runs seeds until each of the given events has occurred at least once. It fails the test
 // if a seed fails or if an event has not occurred within maxSeeds seeds. Long test runs always run
 // all maxSeeds seeds.
-func passUntil(t *testing.T, most int, flags string, events ...string) {
+func passUntil(t *testing.T, maxSeeds int, flags string, events ...string) {
 	t.Helper()
-	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: most}, strings.Fields(flags)...) {
+	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: maxSeeds}, strings.Fields(flags)...) {
 		if r.Failed() {
 			t.Fatal(r.Report)
 		}
@@ -57,7 +57,7 @@ func passUntil(t *testing.T, most int, flags string, events ...string) {
 		}
 	}
 	if len(events) > 0 {
-		t.Errorf("%d seeds did not produce the events %q", most, events)
+		t.Errorf("%d seeds did not produce the events %q", maxSeeds, events)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestRelay_NodesWithoutACommonGroupAreNotConnected(t *testing.T) {
 	}
 }
 
-func TestSplit_TwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
+func TestSplit_TwoOfThreeNodesSufficeAfterOneMissesASplit(t *testing.T) {
 	passUntil(t, 5, "-nodes 3 -faults none -features missed-split -safety-ms 100", "split")
 }
 
@@ -97,7 +97,7 @@ func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
 	}
 }
 
-func TestSplit_DelaysNoRequestForLong(t *testing.T) {
+func TestSplit_DoesNotStallRequests(t *testing.T) {
 	flags := "-nodes 3 -faults none -features quiet-split -safety-ms 100"
 	passUntil(t, suite.Size(2, 20), flags, "split")
 }
@@ -110,7 +110,7 @@ func TestSeeds_PassWithBackups(t *testing.T) {
 	pass(t, suite.Size(1, 2), "-features backups,queues,streams")
 }
 
-func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
+func TestSeeds_AreDeterministicRegardlessOfLogging(t *testing.T) {
 	first := pass(t, suite.Size(1, 3), "")
 	again := pass(t, suite.Size(1, 3), "-v")
 	if first.Hash == 0 || first.String() != again.String() {

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-func TestWorkloads_EveryWorkloadGetsItsWorkDone(t *testing.T) {
+func TestWorkloads_EveryWorkloadMakesProgress(t *testing.T) {
 	passUntil(t, 3, "-rate 10 -faults links,kill -features serial,transactions,scripts,queues,sorted,streams,pubsub,expiry,scans,watches,backups",
 		"transactions: ok", "scripts: ok", "queues: ok", "sorted: ok", "streams: ok", "pubsub: delivered", "expiry: found", "expiry: gone",
 		"serial: ok", "batches: ok", "scans completed", "watches: changes", "backups: restored",

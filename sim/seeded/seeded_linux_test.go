@@ -120,7 +120,7 @@ func TestSeeded_DeadlockEndsTheProgram(t *testing.T) {
 	}
 }
 
-func TestSeeded_UsersFlagsDoNotMatter(t *testing.T) {
+func TestSeeded_IgnoresGOFLAGS(t *testing.T) {
 	want := run(t, 1, "memory")
 	t.Setenv("GOFLAGS", "-race -tags=other -buildmode=pie")
 	other := filepath.Join(t.TempDir(), "program")
@@ -182,7 +182,7 @@ esac
 	}
 }
 
-func TestSeeded_AnotherGoVersionIsRefused(t *testing.T) {
+func TestSeeded_RejectsUnsupportedGoVersion(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "go"), []byte("#!/bin/sh\nprintf '{\"GOVERSION\":\"go1.99\"}'\n"), 0o700); err != nil {
 		t.Fatal(err)

@@ -25,24 +25,24 @@ func (m *model) reply(s *state, i int, reply values) {
 		s.answered |= one(i)
 		s.replies[i] = reply
 		if m.trace != nil {
-			m.say("=> %d: %s returns %s", i+1, m.ops[i].name, cmp.Or(reply.show(m.ops[i].keys), "OK"))
+			m.tracef("=> %d: %s returns %s", i+1, m.ops[i].name, cmp.Or(reply.show(m.ops[i].keys), "OK"))
 		}
 	}
 }
 
 // A violation identifies the correctness property that a state violates, if any.
-type fault uint8
+type violation uint8
 
 const (
-	none fault = iota
+	none violation = iota
 	torn
-	notCalledOff
+	committedAfterAbort
 	outOfOrder
 	stuck
 	notSerializable
 )
 
-func (f fault) String() string {
+func (f violation) String() string {
 	return [...]string{
 		"no violation",
 		"a batch is committed in one partition and aborted in another",
@@ -54,21 +54,21 @@ func (f fault) String() string {
 }
 
 // invariants checks the properties that must hold in every state.
-func (s *state) invariants() fault {
+func (s *state) invariants() violation {
 	for n := range s.batches {
 		switch batch := &s.batches[n]; {
 		case batch.committedIn != 0 && batch.abortedIn != 0:
 			return torn
-		case batch.committedIn != 0 && batch.calledOff:
-			return notCalledOff
+		case batch.committedIn != 0 && batch.reportedAborted:
+			return committedAfterAbort
 		}
 	}
-	return s.fault
+	return s.violation
 }
 
 // check stops all coordinators, runs recovery with a new coordinator, and verifies the result. It
 // operates on a copy and leaves the original state unchanged.
-func (m *model) check(original *state) fault {
+func (m *model) check(original *state) violation {
 	s := &m.recovered
 	*s = *original
 	const epoch = nEpochs + 1
@@ -92,15 +92,15 @@ func (m *model) check(original *state) fault {
 	if f := s.invariants(); f != none {
 		return f
 	}
-	var e ending
+	var e finalState
 	for k := range nKeys {
 		e.data[k] = s.parts[s.owner(k)].data[k].list
 		for i := range s.parts[k].sessions.each { // a client that is still waiting retries its job
-			m.reply(s, i, s.remembered[i])
+			m.reply(s, i, s.storedReplies[i])
 		}
 	}
 	if m.trace != nil {
-		m.say("final data: %s", e.data.show(one(nKeys)-1))
+		m.tracef("final data: %s", e.data.show(one(nKeys)-1))
 	}
 	e.history = s.history
 	ok, known := m.verdicts[e]
@@ -116,7 +116,7 @@ func (m *model) check(original *state) fault {
 
 // finalState is the observable result of an execution. It is the key under which the model caches
 // the results of serializability checks.
-type ending struct {
+type finalState struct {
 	history
 	data values
 }
@@ -127,7 +127,7 @@ type ending struct {
 //
 // The search is independent of the protocol. The order must respect real time, except that a key
 // may expire at any point.
-func (m *model) serializable(e *ending, done set, data values) bool {
+func (m *model) serializable(e *finalState, done set, data values) bool {
 	if done == e.answered {
 		return data == e.data
 	}

@@ -4,11 +4,11 @@ import "fmt"
 
 // A jobBatch is a batch of one or two jobs that execute on the same copies of keys and commit
 // together.
-type batch struct {
+type jobBatch struct {
 	copies  [nKeys]cell
 	replies [2]values
-	distant set // keys that were copied without their values; see large.go
-	trips
+	remote  set // keys that were copied without their values; see large.go
+	remoteResults
 	writes
 
 	id   id // zero if this batch is unused
@@ -22,29 +22,29 @@ type batch struct {
 	sessionsIn [nParts]set
 	slotsIn    [nParts]set // keys that the partition must still own
 
-	by [nEpochs + 1]opinion // the state of each epoch's coordinator
+	by [nEpochs + 1]tally // the state of each epoch's coordinator
 
 	// The remaining fields are used only by the checker.
 	committedIn, abortedIn set
-	calledOff              bool // its coordinator may have reported it as not executed
+	reportedAborted        bool // its coordinator may have reported it as not executed
 }
 
-func newBatch(id id, jobs set, coin, all bool) batch {
-	return batch{id: id, jobs: jobs, coin: coin, all: all, sent: all} // a backup does not copy any keys
+func newBatch(id id, jobs set, coin, all bool) jobBatch {
+	return jobBatch{id: id, jobs: jobs, coin: coin, all: all, sent: all} // a backup does not copy any keys
 }
 
 // A tally holds what one coordinator knows about a batch: the votes that it has received and the
 // outcome that it has decided.
-type opinion struct {
-	asks    bool // whether its FENCE entries have been sent
-	yes     set
-	outcome outcome // once decided, its FINISH entries have been sent
+type tally struct {
+	fenceSent bool // whether its FENCE entries have been sent
+	yes       set
+	outcome   outcome // once decided, its FINISH entries have been sent
 }
 
 // recordVote counts the response from partition p, and decides the outcome if possible. It is
 // called only while the outcome is undecided. The original coordinator and its successors all use
 // this same rule.
-func (o *opinion) hear(r answer, p int, participants set) {
+func (o *tally) recordVote(r response, p int, participants set) {
 	if r == prepared {
 		o.yes |= one(p)
 	}
@@ -58,7 +58,7 @@ func (o *opinion) hear(r answer, p int, participants set) {
 
 // decide sets the outcome. It also clears the votes, so that the search treats states that differ
 // only in their votes as identical.
-func (o *opinion) decide(result outcome) {
+func (o *tally) decide(result outcome) {
 	o.outcome = result
 	o.yes = 0
 }
@@ -76,9 +76,9 @@ func (o outcome) String() string { return [...]string{"open", "commit", "abort"}
 func (i id) String() string { return fmt.Sprintf("%d.%d", i>>4, i&15) }
 
 // own returns the tally of the coordinator that created the batch.
-func (b *batch) own() *opinion { return &b.by[b.id.epoch()-1] }
+func (b *jobBatch) own() *tally { return &b.by[b.id.epoch()-1] }
 
-func (b *batch) replyOf(i int) values {
+func (b *jobBatch) replyOf(i int) values {
 	if i == b.jobs.first() {
 		return b.replies[0]
 	}
@@ -104,7 +104,7 @@ func (m *model) win(s *state, epoch int) bool {
 	if m.shortcut != epochWithoutFence {
 		first.high = id(epoch << 4)
 	}
-	m.say("coordinator %d starts", epoch)
+	m.tracef("coordinator %d starts", epoch)
 	return true
 }
 
@@ -129,7 +129,7 @@ func (m *model) begin(s *state, epoch int, jobs set, coin bool) bool {
 	*batch = newBatch(next, jobs, coin, all)
 	for i := range jobs.each {
 		s.call(i)
-		m.say("batch %v includes %d: %s", next, i+1, m.ops[i].name)
+		m.tracef("batch %v includes %d: %s", next, i+1, m.ops[i].name)
 	}
 	for p := range nParts {
 		if all && s.parts[p].owns != 0 {
@@ -141,9 +141,9 @@ func (m *model) begin(s *state, epoch int, jobs set, coin bool) bool {
 }
 
 // execute runs a batch's jobs on the keys that have been copied so far.
-func (m *model) execute(batch *batch) *tx {
+func (m *model) execute(batch *jobBatch) *tx {
 	t := &m.tx
-	*t = tx{coin: batch.coin, travel: travel{distant: batch.distant, trips: batch.trips}}
+	*t = tx{coin: batch.coin, remoteState: remoteState{remote: batch.remote, remoteResults: batch.remoteResults}}
 	for _, keys := range batch.keysIn {
 		t.present |= keys
 	}
@@ -162,7 +162,7 @@ func (m *model) execute(batch *batch) *tx {
 
 // copyKey copies key k into the batch from a replica that lags by lag changes. It ignores any lock
 // on the key.
-func (m *model) copyKey(s *state, batch *batch, k, lag int) {
+func (m *model) copyKey(s *state, batch *jobBatch, k, lag int) {
 	p := s.owner(k)
 	batch.copies[k] = s.parts[p].behind(lag).data[k]
 	if m.shortcut == versionAfterValue {
@@ -175,12 +175,12 @@ func (m *model) copyKey(s *state, batch *batch, k, lag int) {
 	batch.slotsIn[p] |= one(k)
 	batch.parts |= one(p)
 	if m.large.has(k) && batch.copies[k].version != 0 {
-		batch.distant |= one(k)
+		batch.remote |= one(k)
 		batch.copies[k].list = 0
-		m.say("batch %v records that %c has version %d", batch.id, 'a'+k, batch.copies[k].version)
+		m.tracef("batch %v records that %c has version %d", batch.id, 'a'+k, batch.copies[k].version)
 		return
 	}
-	m.say("batch %v copies %c=%v", batch.id, 'a'+k, batch.copies[k].list)
+	m.tracef("batch %v copies %c=%v", batch.id, 'a'+k, batch.copies[k].list)
 }
 
 // advance fetches the next key or remote result that the jobs of batch n need. When nothing more is
@@ -201,7 +201,7 @@ func (m *model) advance(s *state, n, lag int) bool {
 	}
 	batch.writes = t.writes
 	batch.sent = true
-	if t.keys == 0 && m.shortcut == replyNotStored && m.answerAsRead(s, batch) {
+	if t.keys == 0 && m.shortcut == replyNotStored && m.replyAsRead(s, batch) {
 		return true
 	}
 	for i := range batch.jobs.each {
@@ -219,7 +219,7 @@ func (m *model) advance(s *state, n, lag int) bool {
 
 // replyAsRead implements the replyNotStored shortcut. It replies directly to a job that wrote
 // nothing, provided that the job's copies are up to date and no session has recorded the job yet.
-func (m *model) answerAsRead(s *state, batch *batch) bool {
+func (m *model) replyAsRead(s *state, batch *jobBatch) bool {
 	i := batch.jobs.first()
 	for p := range batch.parts.each {
 		part := &s.parts[p]
@@ -246,12 +246,12 @@ func (m *model) deliverPrepare(s *state, n, p int, lost bool) bool {
 	}
 	vote := m.prepare(s, n, p)
 	own := batch.own()
-	m.say("%c: PREPARE %v: %v%s", 'A'+p, batch.id, vote, lostText(lost))
+	m.tracef("%c: PREPARE %v: %v%s", 'A'+p, batch.id, vote, lostText(lost))
 	if lost || own.outcome != open {
 		return true
 	}
-	own.hear(vote, p, batch.parts)
-	batch.calledOff = own.outcome == abort
+	own.recordVote(vote, p, batch.parts)
+	batch.reportedAborted = own.outcome == abort
 	if own.outcome == commit && !batch.all {
 		for i := range batch.jobs.each {
 			m.reply(s, i, batch.replyOf(i))
@@ -265,12 +265,12 @@ func (m *model) deliverPrepare(s *state, n, p int, lost bool) bool {
 func (m *model) giveUp(s *state, n, epoch int) bool {
 	batch := &s.batches[n]
 	o := &batch.by[epoch-1]
-	may := epoch == batch.id.epoch() || (o.asks && m.shortcut == successorTimesOut)
+	may := epoch == batch.id.epoch() || (o.fenceSent && m.shortcut == successorTimesOut)
 	if !may || !batch.sent || o.outcome != open {
 		return false
 	}
 	o.decide(abort)
-	m.say("coordinator %d gives up on %v", epoch, batch.id)
+	m.tracef("coordinator %d gives up on %v", epoch, batch.id)
 	return true
 }
 
@@ -284,9 +284,9 @@ func (m *model) deliverFinish(s *state, n, p, epoch int) bool {
 	}
 	r := m.finish(s, n, p, epoch, outcome == commit)
 	if r == accepted && outcome == abort && epoch == batch.id.epoch() {
-		batch.calledOff = true
+		batch.reportedAborted = true
 	}
-	m.say("%c: FINISH %v %v from coordinator %d: %v", 'A'+p, batch.id, outcome, epoch, r)
+	m.tracef("%c: FINISH %v %v from coordinator %d: %v", 'A'+p, batch.id, outcome, epoch, r)
 	return true
 }
 
@@ -296,14 +296,14 @@ func (m *model) deliverFence(s *state, n, p, epoch int, lost bool) bool {
 	batch := &s.batches[n]
 	o := &batch.by[epoch-1]
 	isSuccessor := s.won.has(epoch) && epoch > batch.id.epoch()
-	if !isSuccessor || !batch.parts.has(p) || !(o.asks || s.isPending(n)) {
+	if !isSuccessor || !batch.parts.has(p) || !(o.fenceSent || s.isPending(n)) {
 		return false
 	}
-	o.asks = true
+	o.fenceSent = true
 	r := m.fence(s, n, p, epoch)
-	m.say("%c: FENCE from coordinator %d: %v is %v%s", 'A'+p, epoch, batch.id, r, lostText(lost))
+	m.tracef("%c: FENCE from coordinator %d: %v is %v%s", 'A'+p, epoch, batch.id, r, lostText(lost))
 	if !lost && o.outcome == open {
-		o.hear(r, p, batch.parts)
+		o.recordVote(r, p, batch.parts)
 	}
 	return true
 }

@@ -88,7 +88,7 @@ type tx struct {
 	coin    bool // models TIME and random numbers
 	reply   values
 	writes
-	travel
+	remoteState
 }
 
 func (t *tx) use(k int) {
@@ -100,8 +100,8 @@ func (t *tx) use(k int) {
 
 func (t *tx) get(k int) list {
 	t.use(k)
-	if t.distant.has(k) {
-		t.ask(k)
+	if t.remote.has(k) {
+		t.readRemote(k)
 	}
 	t.reply[k] = t.data[k]
 	return t.data[k]

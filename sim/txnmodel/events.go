@@ -7,13 +7,13 @@ import (
 
 // state describes the entire cluster, including its clients and every message sent so far.
 type state struct {
-	parts      [nParts]partition
-	batches    [nBatches]batch
-	remembered [nOps]values // replies stored in the partitions' sessions
-	reader     reader
-	won        set // epochs for which a coordinator has started
+	parts         [nParts]partition
+	batches       [nBatches]jobBatch
+	storedReplies [nOps]values // replies stored in the partitions' sessions
+	reader        reader
+	won           set // epochs for which a coordinator has started
 	history
-	fault fault
+	violation violation
 }
 
 // An event is a state transition. If the event is not possible in the given state, it leaves the
@@ -27,7 +27,7 @@ type model struct {
 	events   []event
 	weights  []int // weight of each event in random walks
 	expiries set
-	verdicts map[ending]bool
+	verdicts map[finalState]bool
 	trace    *[]string
 
 	tx        tx
@@ -35,7 +35,7 @@ type model struct {
 }
 
 // tracef appends a line to the trace, if tracing is enabled.
-func (m *model) say(format string, args ...any) {
+func (m *model) tracef(format string, args ...any) {
 	if m.trace != nil {
 		*m.trace = append(*m.trace, fmt.Sprintf(format, slices.Clone(args)...))
 	}
@@ -51,7 +51,7 @@ func (m *model) coins() []bool {
 }
 
 func newModel(sc scenario, short shortcut) *model {
-	m := &model{scenario: sc, shortcut: short, verdicts: map[ending]bool{}}
+	m := &model{scenario: sc, shortcut: short, verdicts: map[finalState]bool{}}
 	m.lag = max(m.lag, 1)
 	for epoch := 1; epoch <= m.epochs; epoch++ {
 		m.add(func(s *state) bool { return m.win(s, epoch) })

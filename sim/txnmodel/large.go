@@ -8,38 +8,38 @@ package main
 // Writes in this model do not return a reply, so only reads require a round trip.
 
 // remoteResults holds the results of the reads that leaders have executed for a batch, in order.
-type trips struct {
+type remoteResults struct {
 	results [nTrips]list
 	count   uint8
 }
 
 // remoteState is the part of a tx that tracks reads of large values.
-type travel struct {
-	distant set // keys whose values are not in tx.data
-	trips
-	asked   uint8  // number of remote reads so far
+type remoteState struct {
+	remote set // keys whose values are not in tx.data
+	remoteResults
+	reads   uint8  // number of remote reads so far
 	waits   bool   // whether the script is waiting for a remote read of tx.missing
 	history writes // the writes that precede that read
 }
 
 // readRemote sets the value of the remote key k to the result of the next remote read. If that
 // result is not available yet, it marks the script as waiting for it.
-func (t *tx) ask(k int) {
+func (t *tx) readRemote(k int) {
 	switch {
-	case t.asked < t.count:
-		t.data[k] = t.results[t.asked]
+	case t.reads < t.count:
+		t.data[k] = t.results[t.reads]
 	case t.missing == 0:
 		t.missing = k + 1
 		t.waits = true
 		t.history = t.writes
 	}
-	t.asked++
+	t.reads++
 }
 
 // executeAtLeader executes a read of the remote key k at the replica that the coordinator believes
 // to be the leader. That replica may lag, because it may have lost its leadership without knowing
 // it.
-func (m *model) executeAtLeader(s *state, batch *batch, k, lag int, history writes) bool {
+func (m *model) executeAtLeader(s *state, batch *jobBatch, k, lag int, history writes) bool {
 	found := s.parts[s.owner(k)].behind(lag).data[k]
 	if found.version != batch.copies[k].version && m.shortcut != executeAnyVersion {
 		return false // the jobs must be restarted
@@ -50,6 +50,6 @@ func (m *model) executeAtLeader(s *state, batch *batch, k, lag int, history writ
 	}
 	batch.results[batch.count] = result
 	batch.count++
-	m.say("batch %v reads %c=%v at a leader", batch.id, 'a'+k, result)
+	m.tracef("batch %v reads %c=%v at a leader", batch.id, 'a'+k, result)
 	return true
 }

@@ -22,13 +22,13 @@ func main() {
 	case *walks > 0:
 		m, res := search("", correct, *walks, 0)
 		fmt.Println(describe(m, res))
-		ok = res.fault == none
+		ok = res.violation == none
 	default:
 		for _, sc := range scenarios {
 			if *only == "" || *only == sc.name {
 				m, res := search(sc.name, correct, 0, *limit)
 				fmt.Println(describe(m, res))
-				ok = ok && res.fault == none && res.complete
+				ok = ok && res.violation == none && res.complete
 			}
 		}
 	}
@@ -45,7 +45,7 @@ func search(name string, short shortcut, walks, limit int) (m *model, sum result
 		return m, m.exhaust(limit)
 	}
 	sum.complete = true
-	for seed := 0; seed < walks && sum.fault == none; seed++ {
+	for seed := 0; seed < walks && sum.violation == none; seed++ {
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
 		m = newModel(randomScenario(r), short)
 		m.name = fmt.Sprintf("%d random walks", seed+1)
@@ -53,7 +53,7 @@ func search(name string, short shortcut, walks, limit int) (m *model, sum result
 		sum.states += res.states
 		sum.histories += res.histories
 		sum.commits += res.commits
-		sum.fault = res.fault
+		sum.violation = res.violation
 		sum.path = res.path
 	}
 	return m, sum
@@ -67,7 +67,7 @@ func refute(out io.Writer, only string, walks, limit int) (refuted bool) {
 		if only == "" || only == w.name {
 			m, res := search(w.scenario, w.shortcut, walks, limit)
 			fmt.Fprintf(out, "%s: %s\n%s\n\n", w.name, w.text, describe(m, res))
-			refuted = refuted && res.fault != none
+			refuted = refuted && res.violation != none
 		}
 	}
 	return refuted
@@ -75,9 +75,9 @@ func refute(out io.Writer, only string, walks, limit int) (refuted bool) {
 
 // describe formats a search result for display.
 func describe(m *model, res result) string {
-	if res.fault != none {
-		steps := strings.Join(m.tell(res.path), "\n    ")
-		return fmt.Sprintf("    %s\n  VIOLATION in scenario %s: %v", steps, m.name, res.fault)
+	if res.violation != none {
+		steps := strings.Join(m.replay(res.path), "\n    ")
+		return fmt.Sprintf("    %s\n  VIOLATION in scenario %s: %v", steps, m.name, res.violation)
 	}
 	text := fmt.Sprintf("%-16s %10d states %8d histories: no violation", m.name, res.states, res.histories)
 	if res.commits > 0 {

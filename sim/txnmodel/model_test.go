@@ -17,14 +17,14 @@ func TestProtocol_NoOrderOfEventsBreaksIt(t *testing.T) {
 		if !suite.Long && !strings.Contains(quick, " "+sc.name+" ") {
 			continue
 		}
-		if m, res := search(sc.name, correct, 0, 1_000_000); res.fault != none || !res.complete {
+		if m, res := search(sc.name, correct, 0, 1_000_000); res.violation != none || !res.complete {
 			t.Errorf("want a complete search without violations, got:\n%s", describe(m, res))
 		}
 	}
 }
 
 func TestProtocol_NoRandomWalkBreaksIt(t *testing.T) {
-	if m, res := search("", correct, suite.Size(200, 5000), 0); res.fault != none || res.commits == 0 {
+	if m, res := search("", correct, suite.Size(200, 5000), 0); res.violation != none || res.commits == 0 {
 		t.Errorf("want at least one commit and no violations, got:\n%s", describe(m, res))
 	}
 }

@@ -86,22 +86,22 @@ func (m *model) locks(s *state, p int) (l locks) {
 }
 
 // A response is the result of applying a PREPARE, FINISH or FENCE entry.
-type answer uint8
+type response uint8
 
 const (
-	stale     answer = iota // the sender's epoch has been superseded
-	no                      // the batch is not prepared in this partition, and never will be
-	prepared                // the batch is pending in this partition
-	committed               // the batch was committed in this partition
-	accepted                // a FINISH entry was applied
+	stale     response = iota // the sender's epoch has been superseded
+	no                        // the batch is not prepared in this partition, and never will be
+	prepared                  // the batch is pending in this partition
+	committed                 // the batch was committed in this partition
+	accepted                  // a FINISH entry was applied
 )
 
-func (r answer) String() string {
+func (r response) String() string {
 	return [...]string{"rejected, stale epoch", "no", "prepared", "committed", "done"}[r]
 }
 
 // prepare applies the PREPARE entry of batch n in partition p, and returns the partition's vote.
-func (m *model) prepare(s *state, n, p int) answer {
+func (m *model) prepare(s *state, n, p int) response {
 	part := &s.parts[p]
 	batch := &s.batches[n]
 	switch {
@@ -130,7 +130,7 @@ func (m *model) prepare(s *state, n, p int) answer {
 }
 
 // finish applies the FINISH entry of batch n in partition p.
-func (m *model) finish(s *state, n, p, epoch int, commit bool) answer {
+func (m *model) finish(s *state, n, p, epoch int, commit bool) response {
 	part := &s.parts[p]
 	batch := &s.batches[n]
 	if epoch < part.high.epoch() && m.shortcut != finishIgnoresEpoch {
@@ -147,7 +147,7 @@ func (m *model) finish(s *state, n, p, epoch int, commit bool) answer {
 		return accepted
 	}
 	if batch.id <= part.last {
-		s.fault = outOfOrder
+		s.violation = outOfOrder
 	}
 	part.last = batch.id
 	for q := range (batch.parts &^ one(p)).each {
@@ -156,7 +156,7 @@ func (m *model) finish(s *state, n, p, epoch int, commit bool) answer {
 	m.apply(part, &batch.writes, batch.keysIn[p])
 	part.sessions |= batch.sessionsIn[p]
 	for i := range batch.sessionsIn[p].each {
-		s.remembered[i] = batch.replyOf(i)
+		s.storedReplies[i] = batch.replyOf(i)
 	}
 	batch.committedIn |= one(p)
 	if batch.all {
@@ -167,7 +167,7 @@ func (m *model) finish(s *state, n, p, epoch int, commit bool) answer {
 
 // takeSnapshot adds partition p's data to the reply of a backup, and completes the backup once all
 // partitions have committed it.
-func (m *model) takeSnapshot(s *state, batch *batch, p int) {
+func (m *model) takeSnapshot(s *state, batch *jobBatch, p int) {
 	i := batch.jobs.first()
 	for k := range s.parts[p].owns.each {
 		s.replies[i][k] = s.parts[p].data[k].list
@@ -178,7 +178,7 @@ func (m *model) takeSnapshot(s *state, batch *batch, p int) {
 }
 
 // fence applies a FENCE entry in partition p, and returns the state of batch n in that partition.
-func (m *model) fence(s *state, n, p, epoch int) answer {
+func (m *model) fence(s *state, n, p, epoch int) response {
 	part := &s.parts[p]
 	batch := &s.batches[n]
 	if epoch < part.high.epoch() {
@@ -213,6 +213,6 @@ func (m *model) split(s *state) bool {
 	}
 	parent.owns &^= one(d)
 	parent.data[d] = cell{}
-	m.say("A splits: d moves to D")
+	m.tracef("A splits: d moves to D")
 	return true
 }

@@ -14,7 +14,7 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 		return false
 	}
 	if part.sessions.has(i) {
-		m.reply(s, i, s.remembered[i])
+		m.reply(s, i, s.storedReplies[i])
 		return true
 	}
 	t := &m.tx
@@ -35,15 +35,15 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 	}
 	if o.kind == read && m.shortcut == checkBeforeRead && !s.called.has(i) {
 		s.call(i)
-		m.say("%d: %s sees that its keys are unlocked", i+1, o.name)
+		m.tracef("%d: %s sees that its keys are unlocked", i+1, o.name)
 		return true
 	}
 	s.call(i)
 	m.apply(part, &t.writes, part.owns)
 	if o.kind == job {
 		part.sessions |= one(i)
-		s.remembered[i] = reply
-		m.say("%c: executes %d locally%s", 'A'+p, i+1, lostText(lost))
+		s.storedReplies[i] = reply
+		m.tracef("%c: executes %d locally%s", 'A'+p, i+1, lostText(lost))
 	}
 	if !lost {
 		m.reply(s, i, reply)
@@ -77,7 +77,7 @@ func (m *model) collect(s *state, i, k, lag int) bool {
 	r.found[k] = from.data[k]
 	r.since[k] = from.index
 	r.collected |= one(k)
-	m.say("%d: %s collects %c=%v", i+1, m.ops[i].name, 'a'+k, r.found[k].list)
+	m.tracef("%d: %s collects %c=%v", i+1, m.ops[i].name, 'a'+k, r.found[k].list)
 	if single {
 		m.validated(s, i, k)
 	}
@@ -101,7 +101,7 @@ func (m *model) validate(s *state, i, k int) bool {
 	if r.collected != m.ops[i].keys || r.validated.has(k) || locked || !same {
 		return false // the read must wait or restart
 	}
-	m.say("%d: %s finds %c unchanged", i+1, m.ops[i].name, 'a'+k)
+	m.tracef("%d: %s finds %c unchanged", i+1, m.ops[i].name, 'a'+k)
 	m.validated(s, i, k)
 	return true
 }
@@ -125,6 +125,6 @@ func (m *model) elect(s *state, p int) bool {
 		return false
 	}
 	s.parts[p].locksLost = true
-	m.say("%c elects a new leader", 'A'+p)
+	m.tracef("%c elects a new leader", 'A'+p)
 	return true
 }

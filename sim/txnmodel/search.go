@@ -12,7 +12,7 @@ type result struct {
 	states, histories int
 	commits           int // number of committed batches; set only by walk
 	complete          bool
-	fault             fault
+	violation         violation
 	path              []int
 }
 
@@ -55,7 +55,7 @@ func (m *model) exhaust(limit int) result {
 				seen[h] = struct{}{}
 				ways = append(ways, way{int32(at), int32(e)})
 				if f := m.check(next); f != none {
-					return result{states: len(ways), fault: f, path: append(path, e)}
+					return result{states: len(ways), violation: f, path: append(path, e)}
 				}
 			}
 			*next = *s
@@ -77,14 +77,14 @@ func (m *model) walk(r *rand.Rand) (res result) {
 	before := new(state)
 	*s = m.start()
 	*before = *s
-	for idle := 0; idle < len(urn)/2 && res.fault == none; idle++ {
+	for idle := 0; idle < len(urn)/2 && res.violation == none; idle++ {
 		e := urn[r.IntN(len(urn))]
 		if m.events[e](s) && *s != *before {
 			*before = *s
 			idle = 0
 			res.states++
 			res.path = append(res.path, e)
-			res.fault = m.check(s)
+			res.violation = m.check(s)
 		}
 	}
 	for n := range s.batches {
@@ -97,7 +97,7 @@ func (m *model) walk(r *rand.Rand) (res result) {
 }
 
 // replay executes the events in path with tracing enabled, and returns the trace.
-func (m *model) tell(path []int) (lines []string) {
+func (m *model) replay(path []int) (lines []string) {
 	m.trace = &lines
 	defer func() { m.trace = nil }()
 	s := m.start()
@@ -105,7 +105,7 @@ func (m *model) tell(path []int) (lines []string) {
 		m.events[e](&s)
 	}
 	if s.invariants() == none {
-		m.say("-- a new coordinator recovers the pending batches")
+		m.tracef("-- a new coordinator recovers the pending batches")
 		m.check(&s)
 	}
 	return lines

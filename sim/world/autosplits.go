@@ -16,7 +16,7 @@ const splitPeriod = 300 * time.Millisecond
 
 // set changes a cluster setting.
 func (o *operator) set(key, value string) error {
-	return o.ask(wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value})
+	return o.request(wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value})
 }
 
 // allowSplits enables automatic splits and sets the size or load threshold to a random value.
@@ -28,11 +28,11 @@ func (o *operator) allowSplits(*machine) {
 // finishAutoSplits checks that automatic splits for balance eventually produce enough partitions
 // and then stop. It then disables automatic splits, so that the partitions do not change during the
 // final checks.
-func (w *World) endsAutoSplits() bool {
+func (w *World) finishAutoSplits() bool {
 	if !w.cfg.uses(featureAutoSplits) {
 		return true
 	}
-	if !w.sets("split-bytes", "0") || !w.sets("split-rate", "0") || !w.sets("auto-split", "on") || !w.awaitConvergence() {
+	if !w.setAndWait("split-bytes", "0") || !w.setAndWait("split-rate", "0") || !w.setAndWait("auto-split", "on") || !w.awaitConvergence() {
 		return false
 	}
 	st := w.placed
@@ -42,7 +42,7 @@ func (w *World) endsAutoSplits() bool {
 		w.fail("too few automatic splits: %d nodes have only %d partitions with %d replicas each",
 			nodes, len(st.Partitions), st.Replicas)
 	}
-	return w.sets("auto-split", "off")
+	return w.setAndWait("auto-split", "off")
 }
 
 // setEventually changes a cluster setting, retrying on errors. It fails the run if the change does
@@ -54,7 +54,7 @@ func (w *World) setEventually(key, value string) bool {
 }
 
 // setAndWait is like setEventually, but also waits for the new value to reach all nodes.
-func (w *World) sets(key, value string) bool {
+func (w *World) setAndWait(key, value string) bool {
 	defer time.Sleep(splitPeriod)
 	return w.setEventually(key, value)
 }

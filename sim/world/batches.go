@@ -13,10 +13,10 @@ import (
 
 // txnChecker tracks the two-phase commit of cross-partition transaction batches on behalf of the
 // replicaChecker. It checks that each batch commits atomically and does not stay pending.
-type batches struct {
+type txnChecker struct {
 	w    *World
-	all  []*batch // ordered by first PREPARE
-	byID map[txn.ID]*batch
+	all  []*txnBatch // ordered by first PREPARE
+	byID map[txn.ID]*txnBatch
 	// early lists, for each batch, the partitions that prepared it while they had only one replica.
 	// A crash can undo such a PREPARE, so these partitions count as having voted, but the checker
 	// does not wait for them to finish the batch.
@@ -29,18 +29,18 @@ type batches struct {
 
 // txnBatch is the state of a transaction batch that at least one partition has prepared. The slices
 // contain partition numbers.
-type batch struct {
+type txnBatch struct {
 	id                           txn.ID
 	since                        time.Time
 	participants                 int
 	prepared, committed, aborted []int
 }
 
-func (b *batch) pending() bool {
+func (b *txnBatch) pending() bool {
 	return slices.ContainsFunc(b.prepared, func(partition int) bool { return !b.finishedIn(partition) })
 }
 
-func (b *batch) finishedIn(partition int) bool {
+func (b *txnBatch) finishedIn(partition int) bool {
 	return slices.Contains(b.committed, partition) || slices.Contains(b.aborted, partition)
 }
 
@@ -57,7 +57,7 @@ func messageOf(entry []byte) txn.Message {
 
 // applied is called after a replica has applied m. The before argument holds the replica's locks
 // from before it applied the message.
-func (v *batches) applied(g *statemachine.Group, m txn.Message, before *statemachine.Locks) {
+func (v *txnChecker) applied(g *statemachine.Group, m txn.Message, before *statemachine.Locks) {
 	partition := int(g.ID()) - 1
 	after := g.Locks()
 	switch m := m.(type) {
@@ -78,7 +78,7 @@ func (v *batches) applied(g *statemachine.Group, m txn.Message, before *statemac
 
 // appliedEarly is called instead of applied if the group has only one replica, which applies
 // entries before they are durable.
-func (v *batches) appliedEarly(g *statemachine.Group, m txn.Message) {
+func (v *txnChecker) appliedEarly(g *statemachine.Group, m txn.Message) {
 	prepare, ok := m.(*txn.Prepare)
 	if locks := g.Locks(); ok && locks != nil && locks.ID == prepare.ID {
 		v.early[prepare.ID] = append(v.early[prepare.ID], int(g.ID())-1)
@@ -86,17 +86,17 @@ func (v *batches) appliedEarly(g *statemachine.Group, m txn.Message) {
 }
 
 // votes returns the partitions that have prepared b.
-func (v *batches) votes(b *batch) []int {
+func (v *txnChecker) votes(b *txnBatch) []int {
 	partitions := slices.Concat(b.prepared, v.early[b.id])
 	slices.Sort(partitions)
 	return slices.Compact(partitions)
 }
 
 // prepared records that a partition has prepared a batch.
-func (v *batches) prepared(m *txn.Prepare, partition int) {
+func (v *txnChecker) prepared(m *txn.Prepare, partition int) {
 	b := v.byID[m.ID]
 	if b == nil {
-		b = &batch{id: m.ID, since: time.Now(), participants: len(m.Participants)}
+		b = &txnBatch{id: m.ID, since: time.Now(), participants: len(m.Participants)}
 		v.byID[m.ID] = b
 		v.all = append(v.all, b)
 	}
@@ -113,7 +113,7 @@ func (v *batches) prepared(m *txn.Prepare, partition int) {
 
 // finished records that a partition has committed or aborted a batch. It fails the run if the batch
 // was committed anywhere although a participant aborted it or never prepared it.
-func (v *batches) finished(m *txn.Finish, partition int) {
+func (v *txnChecker) finished(m *txn.Finish, partition int) {
 	b := v.byID[m.ID]
 	if b.finishedIn(partition) {
 		return
@@ -149,7 +149,7 @@ const pendingLimit = 5 * time.Second
 
 // awaitFinished waits until all currently pending batches have been committed or aborted. It fails
 // the run if that takes longer than pendingLimit.
-func (v *batches) awaitFinished() {
+func (v *txnChecker) awaitFinished() {
 	began := time.Now()
 	for _, b := range v.all {
 		for b.pending() {

@@ -18,7 +18,7 @@ func (w *World) checkHistory() {
 	r := w.result
 	h := w.rec.History()
 	for i := range h {
-		r.note(h[i].String())
+		r.addToHash(h[i].String())
 		r.Figures.Operations.add(string(h[i].Kind), 1)
 		r.Figures.Outcomes.add(string(h[i].Outcome), 1)
 	}

@@ -52,7 +52,7 @@ func (c *clock) wallElapsed() time.Duration {
 }
 
 func (c *clock) now() time.Time {
-	return c.w.skew.note(c.w.began.Add(c.wallElapsed() + c.jumped).Round(0))
+	return c.w.skew.observe(c.w.began.Add(c.wallElapsed() + c.jumped).Round(0))
 }
 
 // correctClocks sets all wall clocks to the true time. A real operator would have to do the same,

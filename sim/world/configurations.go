@@ -18,7 +18,7 @@ type configHistory struct {
 
 // checkReconfiguration is called whenever a replica applies a configuration. It validates each
 // configuration the first time it is applied.
-func (w *World) reconfigures(group uint32, next *raftgroup.Configuration) {
+func (w *World) checkReconfiguration(group uint32, next *raftgroup.Configuration) {
 	l := w.configHistories[group]
 	if l == nil {
 		l = &configHistory{nodes: map[uint64]ring.NodeID{}}

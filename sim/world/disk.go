@@ -37,8 +37,8 @@ type disk struct {
 
 	snapshotted map[int]bool // groups for which the running process has started a snapshot
 
-	shortage bool // whether the process is out of file descriptors
-	damaged  bool // whether a file was corrupted, so that startup may fail
+	shortage  bool // whether the process is out of file descriptors
+	corrupted bool // whether a file was corrupted, so that startup may fail
 }
 
 func newDisk(w *World, number int) *disk {
@@ -100,7 +100,7 @@ func (d *disk) unlock() {
 
 // processExited is called when the process has exited. Data that the process wrote without syncing
 // normally survives in the page cache.
-func (d *disk) leave() {
+func (d *disk) processExited() {
 	d.unlock()
 	if d.failed { // the kernel discards pages that it failed to write
 		d.cutPower()

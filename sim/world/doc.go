@@ -62,7 +62,7 @@
 //     (replica_checker.go).
 //  2. For each key, writes, linearizable reads and lease reads are linearizable. Other reads are as
 //     fresh as their consistency level guarantees. No acknowledged write is lost, and a retried
-//     write takes effect once (package history, neighbours.go).
+//     write takes effect once (package history, neighbors.go).
 //  3. No node panics. A node exits only after a disk error, and fails to start only if its disk is
 //     corrupt or full.
 //  4. The majorities of two consecutive configurations overlap, a replica is a learner before it

@@ -79,8 +79,8 @@ var faults = []fault{
 		w.later(w.short(), func() { w.net.Reset(from, to) })
 	}},
 	{kindLinks, "client isolated", func(w *World, m *machine) { w.route(w.anyClient(), m.address, cutPath) }},
-	{kindDamage, "damage", func(w *World, m *machine) { w.damage(m, (*disk).anyFile) }},
-	{kindDamage, "snapshots corrupted", func(w *World, m *machine) { w.damage(m, (*disk).snapshotsOfOne) }},
+	{kindCorruption, "damage", func(w *World, m *machine) { w.corruptFiles(m, (*disk).anyFile) }},
+	{kindCorruption, "snapshots corrupted", func(w *World, m *machine) { w.corruptFiles(m, (*disk).snapshotsOfOne) }},
 	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
 	{kindDisk, "disk about to fail", func(w *World, m *machine) {
 		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}

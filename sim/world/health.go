@@ -24,7 +24,7 @@ func (o *operator) destroyIfHealthy(m *machine) {
 	if err != nil || m.gone || o.w.faultsEnded || o.w.losesUnsyncedWrites() {
 		return
 	}
-	if h := status.Judge(st); h.Verdict == status.Healthy && !h.Fragile {
+	if h := status.Evaluate(st); h.Verdict == status.Healthy && !h.Fragile {
 		o.w.announce("healthy node destroyed", m)
 		o.w.wipe(m)
 	}
@@ -65,7 +65,7 @@ func (w *World) checkKept(key string) (err error) {
 	ctx, cancel := w.liveness()
 	defer cancel()
 	w.eventually(ctx, "reading "+key, func() error {
-		err = w.operator.with(askTimeout, func(ctx context.Context, db *client.Client) error {
+		err = w.operator.with(operatorTimeout, func(ctx context.Context, db *client.Client) error {
 			_, err := db.TTL(ctx, key)
 			return err
 		})

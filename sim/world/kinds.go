@@ -15,12 +15,12 @@ const (
 	kindStalls      = "stalls"      // slow disks and disks that hang temporarily
 	kindPauses      = "pauses"      // paused processes and suspended machines
 	kindClocks      = "clocks"      // clocks that drift and jump
-	kindDamage      = "damage"      // flipped bits and misplaced sectors
+	kindCorruption  = "damage"      // flipped bits and misplaced sectors
 	kindDescriptors = "descriptors" // too many open files
 )
 
 var kinds = []string{
-	kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks, kindDamage, kindDescriptors,
+	kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks, kindCorruption, kindDescriptors,
 }
 
 // drawKinds selects the kinds of faults for a run. Each kind is included with probability 1/2, and
@@ -41,7 +41,7 @@ func (c *Config) drawKinds(rng *rand.Rand) string {
 // tolerates reports whether the cluster is guaranteed to survive the given kind of fault with the
 // run's features.
 func (c *Config) tolerates(kind string) bool {
-	return kind != kindDamage || !c.weakFsync()
+	return kind != kindCorruption || !c.weakFsync()
 }
 
 // weakFsync reports whether the nodes acknowledge writes before they are durable.

@@ -73,7 +73,7 @@ const (
 	failoverTime = 6 * time.Second
 	// replyTimeout is the time within which a node must reply. It is the sum of proxy-timeout and
 	// the time for which a read may first wait for a local replica.
-	answerTime = 7500 * time.Millisecond
+	replyTimeout = 7500 * time.Millisecond
 )
 
 // lasting injects a persistent fault into either the leader or another node, and checks the
@@ -121,7 +121,7 @@ func (d drill) checkService(ctx context.Context, m *machine, isSick bool) error 
 		mustSucceed := time.Now().After(settled)
 		wasReady := m.passesReadiness()
 		command := d.anyCommand(u)
-		deadline := time.Now().Add(answerTime)
+		deadline := time.Now().Add(replyTimeout)
 		request, cancel := context.WithDeadline(context.Background(), deadline)
 		err := errorOf(u.redis.do(request, command...))
 		cancel()

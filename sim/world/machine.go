@@ -78,7 +78,7 @@ func (m *machine) start() {
 	m.running = l
 	m.w.workloads.logins.tryAtStart(m)
 	l.goroutines.Go(func() {
-		cfg := m.w.stage.configure(m, m.config(l))
+		cfg := m.w.scenario.configure(m, m.config(l))
 		cfg.Budget = footprint.NewBudget(machineMemory, &l.memory)
 		cfg.Budget.Start(cfg.HeapBytes) // stops along with the machine's other goroutines
 		n, err := vegadb.Launch(cfg)
@@ -104,7 +104,7 @@ func (m *machine) start() {
 // machine, the node is usually standalone but sometimes has a peer address, so that recovery has to
 // convert the data directory in both directions.
 func (m *machine) startsStandalone() bool {
-	return len(m.w.machines) == 1 && (m.w.stage != nil || m.disk.rng.IntN(4) > 0)
+	return len(m.w.machines) == 1 && (m.w.scenario != nil || m.disk.rng.IntN(4) > 0)
 }
 
 // ready reports whether the node is running and has loaded its data.
@@ -118,15 +118,15 @@ func (m *machine) fatal(l *processRun, err error) {
 		return
 	}
 	m.w.log.Warn("the process is exiting", "node", m.number, "err", err)
-	if m.w.stage != nil {
-		m.w.stage.fatal(m, err)
+	if m.w.scenario != nil {
+		m.w.scenario.fatal(m, err)
 		return
 	}
 	diskFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, wal.ErrNoSpace)
 	switch {
 	case m.disk.failed, !l.ready && diskFull, vfs.OutOfDescriptors(err) && !l.ready:
 	case errors.Is(err, node.ErrPendingTransaction): // resolved by a later start with a peer address
-	case m.disk.damaged && !l.ready:
+	case m.disk.corrupted && !l.ready:
 		m.w.countEvent("corrupt disk rejected")
 		m.gone = true
 	default:
@@ -178,7 +178,7 @@ func (m *machine) kill() {
 		return
 	}
 	m.running = nil
-	m.disk.leave()
+	m.disk.processExited()
 	l.network.Kill()
 	l.goroutines.Stop()
 }

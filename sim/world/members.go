@@ -10,7 +10,7 @@ import (
 )
 
 // maxJoins is the maximum number of machines that the operator adds during a run.
-const mostJoins = 3
+const maxJoins = 3
 
 // addMachine adds a machine to the world without starting it.
 func (w *World) addMachine() *machine {
@@ -44,7 +44,7 @@ func (w *World) mayLose(m *machine) bool {
 }
 
 func (o *operator) join(*machine) {
-	if len(o.w.machines) < o.w.cfg.Nodes+mostJoins {
+	if len(o.w.machines) < o.w.cfg.Nodes+maxJoins {
 		o.w.countEvent("join")
 		o.w.addMachine().start()
 		if first := o.w.machines[0]; first.running != nil && first.running.standalone {
@@ -62,10 +62,10 @@ func (o *operator) drain(m *machine) {
 	})
 	switch {
 	case m.leaving:
-		_ = o.ask(wire.AdminRequest{Op: wire.AdminUndrain, Node: m.id})
+		_ = o.request(wire.AdminRequest{Op: wire.AdminUndrain, Node: m.id})
 	case m.joined && len(staying) >= 3:
 		m.leaving = true
-		_ = o.ask(wire.AdminRequest{
+		_ = o.request(wire.AdminRequest{
 			Op:   pick(o.rng, []wire.AdminOp{wire.AdminDrain, wire.AdminRemove, wire.AdminRemove}),
 			Node: m.id,
 		})
@@ -114,7 +114,7 @@ func (o *operator) cleanUp(st *wire.ClusterStatus) {
 	}
 	for _, n := range st.Nodes {
 		if m := o.w.machineOf(n.ID); n.State == wire.NodeDown && (m == nil || m.gone) {
-			_ = o.ask(wire.AdminRequest{Op: wire.AdminRemove, Node: n.ID, Force: true})
+			_ = o.request(wire.AdminRequest{Op: wire.AdminRemove, Node: n.ID, Force: true})
 		}
 	}
 	for _, m := range o.w.present() {

@@ -19,7 +19,7 @@ import (
 )
 
 // maxEvents is the maximum number of events recorded in a run. Further events are discarded.
-const mostEvents = 1 << 20
+const maxEvents = 1 << 20
 
 // observer records the events of a run. It never blocks, starts goroutines or draws random numbers,
 // so enabling it does not change the run.
@@ -60,7 +60,7 @@ func (w *World) observe() {
 func (o *observer) now() time.Duration { return time.Since(o.w.began) }
 
 func (o *observer) add(place int, what any) {
-	if len(o.events) < mostEvents {
+	if len(o.events) < maxEvents {
 		o.events = append(o.events, Event{o.now(), place, what})
 	}
 }

@@ -32,13 +32,13 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	}
 	e := &Exchange{Message: Message{To: o.places[to]}, Partition: f.Partition}
 	switch request := o.sent[exchangeID{e.To, n.place, f.Call, false}]; {
-	case f.IsAnswer && request != nil:
-		answer, err := txn.DecodeAnswer(f.Body)
+	case f.IsReply && request != nil:
+		answer, err := txn.DecodeReply(f.Body)
 		if err != nil {
 			return // the request was rejected
 		}
 		*e = Exchange{e.Message, request.Partition, request.Request, &answer}
-	case !f.IsAnswer && f.Kind <= exchange.Fence:
+	case !f.IsReply && f.Kind <= exchange.Fence:
 		encoded := f.Body
 		if f.Kind == exchange.Prepare {
 			_, encoded = coordinator.CutPrepareHead(encoded)
@@ -50,17 +50,17 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	default:
 		return
 	}
-	if _, finishes := e.Request.(*txn.Finish); finishes && o.w.stage != nil {
-		o.w.stage.finishes()
+	if _, finishes := e.Request.(*txn.Finish); finishes && o.w.scenario != nil {
+		o.w.scenario.beforeFinish()
 	}
-	o.sent[exchangeID{n.place, e.To, f.Call, f.IsAnswer}] = e
+	o.sent[exchangeID{n.place, e.To, f.Call, f.IsReply}] = e
 	o.add(n.place, e)
 }
 
 // Receives implements exchange.Observer.
 func (o exchangeObserver) Receives(from ring.NodeID, f exchange.Frame) {
 	if n := o.caller(); n != nil {
-		if e := o.sent[exchangeID{o.places[from], n.place, f.Call, f.IsAnswer}]; e != nil && e.Arrived == 0 {
+		if e := o.sent[exchangeID{o.places[from], n.place, f.Call, f.IsReply}]; e != nil && e.Arrived == 0 {
 			e.Arrived = o.now()
 		}
 	}
@@ -69,8 +69,8 @@ func (o exchangeObserver) Receives(from ring.NodeID, f exchange.Frame) {
 // participated records that a replica has applied a message from a coordinator.
 func (o *observer) participated(n *observed, g *statemachine.Group, t *store.Table, m txn.Message) {
 	e := Participated{Partition: int(g.ID()) - 1, Message: m, Locked: g.Locks() != nil}
-	if o.w.stage != nil {
-		for _, account := range o.w.stage.Accounts {
+	if o.w.scenario != nil {
+		for _, account := range o.w.scenario.Accounts {
 			e.Values = append(e.Values, peek(t, []byte(account.Key)))
 		}
 	}

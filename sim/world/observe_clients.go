@@ -112,7 +112,7 @@ func (o *observer) request(t *clientConn, frame []byte) *Message {
 	if q.Decode(frame) != nil {
 		return nil
 	}
-	ofAccounts := q.Op == wire.OpCommand && o.w.stage != nil
+	ofAccounts := q.Op == wire.OpCommand && o.w.scenario != nil
 	ofOneKey := slices.Contains([]wire.Op{wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement}, q.Op)
 	if !ofAccounts && !ofOneKey {
 		return nil
@@ -131,8 +131,8 @@ func (o *observer) request(t *clientConn, frame []byte) *Message {
 	}
 	t.open[q.ID] = openRequest{r, q.OpFlags}
 	o.add(t.client, r)
-	if o.w.stage != nil {
-		o.w.stage.people[t.client-FirstClient].asks(r)
+	if o.w.scenario != nil {
+		o.w.scenario.clients[t.client-FirstClient].requestSent(r)
 	}
 	return &r.Message
 }
@@ -161,8 +161,8 @@ func (o *observer) response(t *clientConn, frame []byte) *Message {
 		r.Value = excerpt(a.Body)
 	}
 	o.add(t.node, r)
-	if o.w.stage != nil {
-		o.w.stage.people[t.client-FirstClient].reply = r
+	if o.w.scenario != nil {
+		o.w.scenario.clients[t.client-FirstClient].reply = r
 	}
 	return &r.Message
 }

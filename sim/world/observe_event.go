@@ -112,7 +112,7 @@ type (
 		Message
 		Partition int
 		Request   txn.Message
-		Answer    *txn.Answer // nil if this is the request
+		Answer    *txn.Reply // nil if this is the request
 	}
 	// Request is one attempt by a client to get, put, delete or increment a key, or to access a
 	// scenario's accounts.

@@ -181,8 +181,8 @@ func (o *observer) Advances(g *statemachine.Group, index, term uint64, conf *raf
 			g.ID(), o.placesOf(conf, conf.Voters), o.placesOf(conf, conf.Learners), o.placesOf(conf, conf.Outgoing),
 		}
 		o.add(n.place, m)
-		if o.w.stage != nil && g.ID() == 1 {
-			o.w.stage.reconfigured(m.Voters)
+		if o.w.scenario != nil && g.ID() == 1 {
+			o.w.scenario.reconfigured(m.Voters)
 		}
 	}
 }

@@ -50,7 +50,7 @@ var actions = []struct {
 // operate starts goroutines that perform the enabled actions at random intervals until ctx is done.
 func (o *operator) operate(ctx context.Context) {
 	if o.w.cfg.uses(featureNeighbours) {
-		o.w.startNeighbours(ctx)
+		o.w.startNeighbors(ctx)
 	}
 	for _, a := range actions {
 		if a.feature == "" || o.w.cfg.uses(a.feature) {
@@ -64,7 +64,7 @@ func (o *operator) operate(ctx context.Context) {
 }
 
 // operatorTimeout is the timeout for a single operator request.
-const askTimeout = 3 * time.Second
+const operatorTimeout = 3 * time.Second
 
 // connect returns a new client that initially knows only m's address.
 func (o *operator) connect(ctx context.Context, m *machine) (*client.Client, error) {
@@ -94,9 +94,9 @@ func (o *operator) with(timeout time.Duration, do func(context.Context, *client.
 
 // request sends an administrative request. The request may take effect even if an error is
 // returned.
-func (o *operator) ask(r wire.AdminRequest) error {
+func (o *operator) request(r wire.AdminRequest) error {
 	request := r.Append(nil)
-	err := o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
+	err := o.with(operatorTimeout, func(ctx context.Context, db *client.Client) error {
 		_, err := db.Admin(ctx, request)
 		return err
 	})
@@ -108,11 +108,11 @@ func (o *operator) ask(r wire.AdminRequest) error {
 }
 
 // order sends an administrative request that has no arguments.
-func (o *operator) order(op wire.AdminOp) error { return o.ask(wire.AdminRequest{Op: op}) }
+func (o *operator) order(op wire.AdminOp) error { return o.request(wire.AdminRequest{Op: op}) }
 
 // put writes a key through a random ready member.
 func (o *operator) put(key string, value []byte) error {
-	return o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
+	return o.with(operatorTimeout, func(ctx context.Context, db *client.Client) error {
 		_, err := db.Put(ctx, key, value)
 		return err
 	})
@@ -121,15 +121,15 @@ func (o *operator) put(key string, value []byte) error {
 // status returns the status of the cluster.
 func (o *operator) status() (*wire.ClusterStatus, error) {
 	st := new(wire.ClusterStatus)
-	return st, o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
-		return askAt(ctx, db, wire.AdminStatus, st)
+	return st, o.with(operatorTimeout, func(ctx context.Context, db *client.Client) error {
+		return adminQuery(ctx, db, wire.AdminStatus, st)
 	})
 }
 
 // changeSetting changes the number of replicas, pauses or resumes moves, or starts a rebalance. It
 // never requests fewer than three replicas, so that the cluster can survive the loss of a node.
 func (o *operator) changeSetting(*machine) {
-	_ = o.ask(pick(o.rng, []wire.AdminRequest{
+	_ = o.request(pick(o.rng, []wire.AdminRequest{
 		{Op: wire.AdminSettings, Key: "replicas", Value: strconv.Itoa(3 + o.rng.IntN(3))},
 		{Op: wire.AdminPause}, {Op: wire.AdminResume}, {Op: wire.AdminRebalance},
 	}))
@@ -137,15 +137,15 @@ func (o *operator) changeSetting(*machine) {
 
 // transfer tries to make m the leader of a random partition.
 func (o *operator) transfer(m *machine) {
-	_ = o.ask(wire.AdminRequest{Op: wire.AdminTransfer, Node: m.id, Partition: new(o.rng.IntN(o.w.cfg.Partitions))})
+	_ = o.request(wire.AdminRequest{Op: wire.AdminTransfer, Node: m.id, Partition: new(o.rng.IntN(o.w.cfg.Partitions))})
 }
 
 // split tries to split a random partition, chosen from the initial partitions and the first three
 // that splits create.
 func (o *operator) split(*machine) {
 	partition := o.rng.IntN(o.w.cfg.Partitions + 1 + o.rng.IntN(3))
-	if o.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: &partition, Force: true}) == nil {
-		o.w.replicaChecker.batches.reached(stepCopy)
+	if o.request(wire.AdminRequest{Op: wire.AdminSplit, Partition: &partition, Force: true}) == nil {
+		o.w.replicaChecker.txns.reached(stepCopy)
 	}
 }
 
@@ -159,5 +159,5 @@ func (o *operator) writeAboveLimit(m *machine) {
 
 // splitFirst requests a split of partition 0. The request may be rejected.
 func (o *operator) splitFirst() {
-	_ = o.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
+	_ = o.request(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
 }

@@ -27,7 +27,7 @@ func (w *World) awaitConvergence() bool {
 		wrong := fmt.Sprint("cannot get the status: ", err)
 		if err == nil {
 			w.operator.cleanUp(st)
-			w.acceptDamagedUsers(st)
+			w.ignoreCorruptUsers(st)
 			wrong = w.misplaced(st)
 		}
 		if wrong == "" {
@@ -45,10 +45,10 @@ func (w *World) awaitConvergence() bool {
 // ignoreCorruptUsers removes an expected warning from st. If the simulator has corrupted a node's
 // USERS file, the node correctly reports that it cannot tell whether its users file was edited.
 // Only a human can resolve that, so the warning would otherwise never clear.
-func (w *World) acceptDamagedUsers(st *wire.ClusterStatus) {
+func (w *World) ignoreCorruptUsers(st *wire.ClusterStatus) {
 	for _, m := range w.present() {
 		for i, n := range st.Nodes {
-			if m.disk.damaged && n.Addr == m.at(clientPort) && strings.Contains(n.UsersProblem, "is damaged") {
+			if m.disk.corrupted && n.Addr == m.at(clientPort) && strings.Contains(n.UsersProblem, "is damaged") {
 				st.Nodes[i].UsersProblem = ""
 			}
 		}
@@ -58,7 +58,7 @@ func (w *World) acceptDamagedUsers(st *wire.ClusterStatus) {
 // misplaced describes one difference between the cluster and its target placement. It returns "" if
 // there is none.
 func (w *World) misplaced(st *wire.ClusterStatus) string {
-	if h := status.Judge(st); h.Verdict != status.Healthy || st.Paused {
+	if h := status.Evaluate(st); h.Verdict != status.Healthy || st.Paused {
 		return h.Line()
 	}
 	// Check only the replicas. Leaders may be on any node, because the operator has moved some of

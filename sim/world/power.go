@@ -91,7 +91,7 @@ func (u *user) blackout(name string, count int) {
 		w.operator.splitFirst()
 	case w.cfg.uses(featureMembers) && replicas >= 3 && !oneStaysOff:
 		node := pick(u.rng, w.placed.Partitions[0].Voters)
-		_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminReplace, Partition: new(0), Node: node, Force: true})
+		_ = w.operator.request(wire.AdminRequest{Op: wire.AdminReplace, Partition: new(0), Node: node, Force: true})
 	}
 	machines[len(machines)-1].kill() // make this node's log fall behind
 	time.Sleep(w.short())

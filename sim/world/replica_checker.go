@@ -25,7 +25,7 @@ type replicaChecker struct {
 	w       *World
 	entries map[logPlace]*seenEntry
 	open    map[*statemachine.Group]*hashingSink // the entry that each replica is currently applying
-	batches batches
+	txns    txnChecker
 	splitAt time.Time // when a replica last applied a split
 	// besideBatch holds the writes that were applied between the PREPARE and the FINISH of a
 	// transaction batch. Their versions may appear to be out of order, because the batch's writes
@@ -52,7 +52,7 @@ func newReplicaChecker(w *World) *replicaChecker {
 		w:       w,
 		entries: map[logPlace]*seenEntry{},
 		open:    map[*statemachine.Group]*hashingSink{},
-		batches: batches{w: w, byID: map[txn.ID]*batch{}, early: map[txn.ID][]int{}},
+		txns:    txnChecker{w: w, byID: map[txn.ID]*txnBatch{}, early: map[txn.ID][]int{}},
 	}
 }
 
@@ -70,7 +70,7 @@ func (v *replicaChecker) Applies(
 	if v.duration != nil && len(g.Configuration().Voters) > 1 {
 		time.Sleep(v.duration(entry))
 	}
-	e := v.note(g, index, term, hashOf(entry))
+	e := v.recordEntry(g, index, term, hashOf(entry))
 	o := &hashingSink{entry: e, inner: sink, hash: fnv.New64a(), halfway: func() { v.checkHidden(t, index, entry) }}
 	if command.HasSessions(entry) && command.Count(entry) == 1 { // no workload exhausts the reply budget
 		o.dropped = func() { v.checkUnknownOutcome(g, index) }
@@ -79,7 +79,7 @@ func (v *replicaChecker) Applies(
 		v.w.countEvent("shared entry")
 	}
 	if g.ID() == 1 && sink != nil {
-		v.batches.coordinator = v.w.running()
+		v.txns.coordinator = v.w.running()
 	}
 	v.open[g] = o
 	v.reachSplitSteps(g, entry)
@@ -91,7 +91,7 @@ func (v *replicaChecker) Applies(
 		return o
 	}
 	if e.early {
-		o.applied = func() { v.batches.appliedEarly(g, m) }
+		o.applied = func() { v.txns.appliedEarly(g, m) }
 		return o
 	}
 	// Only the leader produces a response to a coordinator's message, so the results cannot be
@@ -101,7 +101,7 @@ func (v *replicaChecker) Applies(
 		if l := g.Locks(); l != nil {
 			o.add(l.ID.Epoch, l.ID.Counter)
 		}
-		v.batches.applied(g, m, before)
+		v.txns.applied(g, m, before)
 	}
 	return sink
 }
@@ -120,7 +120,7 @@ func (v *replicaChecker) checkUnknownOutcome(g *statemachine.Group, index uint64
 
 // recordEntry records an entry that g is applying, and compares it with the entry that other
 // replicas applied at the same index.
-func (v *replicaChecker) note(g *statemachine.Group, index, term, hash uint64) *seenEntry {
+func (v *replicaChecker) recordEntry(g *statemachine.Group, index, term, hash uint64) *seenEntry {
 	place := logPlace{g.ID(), index}
 	e := v.entries[place]
 	if e == nil || e.early {
@@ -138,7 +138,7 @@ func (v *replicaChecker) note(g *statemachine.Group, index, term, hash uint64) *
 // Advances implements statemachine.Observer.
 func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *raftgroup.Configuration) {
 	if conf != nil && !v.ignores() {
-		v.w.reconfigures(g.ID(), conf)
+		v.w.checkReconfiguration(g.ID(), conf)
 	}
 	o := v.open[g]
 	if o == nil {

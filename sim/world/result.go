@@ -51,7 +51,7 @@ const shownLines = 200
 
 // log records a log line.
 func (r *Result) log(line string) {
-	r.note(line)
+	r.addToHash(line)
 	r.lines = append(r.lines, line)
 	if len(r.lines) > 2*shownLines {
 		r.lines = append(r.lines[:0], r.lines[shownLines:]...)
@@ -59,4 +59,4 @@ func (r *Result) log(line string) {
 }
 
 // addToHash mixes an event into the run's hash.
-func (r *Result) note(event string) { r.Hash = hashOf(fmt.Append(nil, r.Hash, event)) }
+func (r *Result) addToHash(event string) { r.Hash = hashOf(fmt.Append(nil, r.Hash, event)) }

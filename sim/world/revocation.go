@@ -120,7 +120,7 @@ func (d drill) insist(c *redisConn, command string) error {
 // trySteal logs in as the user "thief", sends a command that involves other nodes, and reports
 // whether the command succeeded.
 func (d drill) trySteal(u *user) bool {
-	ctx, cancel := timeLimit(answerTime)
+	ctx, cancel := timeLimit(replyTimeout)
 	defer cancel()
 	if u.redis.conn == nil && u.redis.do(ctx, "auth", "thief", "old").Got != "OK" {
 		u.redis.close() // otherwise the connection would act as the default user

@@ -21,7 +21,7 @@ const rewoundKey = "rewound"
 func (w *World) rewind() {
 	// Skip runs with corruption faults, because a restart might discover corruption from earlier in
 	// the run.
-	if !w.cfg.uses(featureRewind) || w.has(kindDamage) || len(w.result.Broken) > 0 {
+	if !w.cfg.uses(featureRewind) || w.has(kindCorruption) || len(w.result.Broken) > 0 {
 		return
 	}
 	w.phase("rewind")

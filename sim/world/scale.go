@@ -196,7 +196,7 @@ func (w *World) removeFifth() bool {
 	for _, m := range w.machines[stay:] {
 		m.leaving = true
 		r := wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}
-		if !w.eventually(ctx, "removing a node", func() error { return w.operator.ask(r) }) {
+		if !w.eventually(ctx, "removing a node", func() error { return w.operator.request(r) }) {
 			return false
 		}
 	}

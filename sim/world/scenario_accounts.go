@@ -13,7 +13,7 @@ import (
 )
 
 // spreadLeaders makes node n+1 the leader of partition n.
-func (s *stage) spreadLeaders() error {
+func (s *scenarioRun) spreadLeaders() error {
 	for s.Partitions() > 1 && s.until(-300) > 0 && s.w.operator.set("leaders", "spread") != nil {
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -24,20 +24,20 @@ func (s *stage) spreadLeaders() error {
 				return fmt.Errorf("node %d did not become the leader of partition %d (%v)", p+1, p, err)
 			}
 			time.Sleep(100 * time.Millisecond)
-			err = s.w.operator.ask(wire.AdminRequest{Op: wire.AdminTransfer, Node: s.w.machines[p].id, Partition: &p})
+			err = s.w.operator.request(wire.AdminRequest{Op: wire.AdminTransfer, Node: s.w.machines[p].id, Partition: &p})
 		}
 	}
 	return nil
 }
 
-func (s *stage) leads(node, partition int) bool {
+func (s *scenarioRun) leads(node, partition int) bool {
 	replicas := s.w.observer.nodes[node-1].replicas
 	return partition+1 < len(replicas) && replicas[partition+1].Leads
 }
 
 // openAccounts writes the initial values of the accounts. It uses a transaction, so that the
 // coordinator has already fenced the partitions when the scenario starts.
-func (s *stage) openAccounts(ctx context.Context) error {
+func (s *scenarioRun) openAccounts(ctx context.Context) error {
 	var args []any
 	for _, account := range s.Accounts {
 		args = append(args, account.Key, account.Value)
@@ -45,13 +45,13 @@ func (s *stage) openAccounts(ctx context.Context) error {
 	if args == nil {
 		return nil
 	}
-	_, err := s.people[0].client.Do(ctx, "MSET", args...)
+	_, err := s.clients[0].client.Do(ctx, "MSET", args...)
 	return err
 }
 
 // beforeFinish is called when a coordinator is about to send FINISH. It starts the faults that are
 // waiting for that moment.
-func (s *stage) finishes() {
+func (s *scenarioRun) beforeFinish() {
 	due := slices.DeleteFunc(slices.Clone(s.armed), func(f ScheduledFault) bool { return !f.Finish })
 	s.armed = slices.DeleteFunc(s.armed, func(f ScheduledFault) bool { return f.Finish })
 	for _, f := range due {
@@ -64,7 +64,7 @@ redis.call('DECRBY', KEYS[1], ARGV[1])
 redis.call('INCRBY', KEYS[2], ARGV[1])`
 
 // useAccounts executes a "transfer" or "balances" step.
-func (p *person) useAccounts(ctx context.Context) history.Reply {
+func (p *scenarioClient) useAccounts(ctx context.Context) history.Reply {
 	first := p.s.Accounts[0].Key
 	second := p.s.Accounts[1].Key
 	if p.step.Do == "transfer" {

@@ -14,7 +14,7 @@ import (
 )
 
 // begin injects f immediately and schedules its end.
-func (s *stage) begin(f ScheduledFault) {
+func (s *scenarioRun) begin(f ScheduledFault) {
 	o := s.w.observer
 	for _, m := range s.machines(f.Node) {
 		s.w.log.Info("scheduled fault", "what", f.What, "machine", m.number)
@@ -33,7 +33,7 @@ func (s *stage) begin(f ScheduledFault) {
 }
 
 // injectFault injects f into one machine, and returns a function that ends the fault.
-func (s *stage) injectFault(f ScheduledFault, m *machine) (end func()) {
+func (s *scenarioRun) injectFault(f ScheduledFault, m *machine) (end func()) {
 	lasts := milliseconds(cmp.Or(f.ForMs, s.EndMs))
 	switch f.What {
 	case "replies", "requests":
@@ -51,7 +51,7 @@ func (s *stage) injectFault(f ScheduledFault, m *machine) (end func()) {
 			s.w.net.Start(m.address) // the machine's network comes up before its node starts
 			time.Sleep(time.Duration(m.number) * startsApart)
 			m.start()
-			for _, p := range s.people { // otherwise their next request would use the dead connection
+			for _, p := range s.clients { // otherwise their next request would use the dead connection
 				s.w.net.Reset(p.address, m.address)
 			}
 		}
@@ -72,15 +72,15 @@ func (s *stage) injectFault(f ScheduledFault, m *machine) (end func()) {
 		m.start()
 	case "remove":
 		// Ignore the error, because a rejected request has no effect.
-		go func() { _ = s.w.operator.ask(wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}) }()
+		go func() { _ = s.w.operator.request(wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}) }()
 	}
 	return func() {}
 }
 
 // cutClients cuts the network paths between all clients and m, in one direction.
-func (s *stage) cutClients(m *machine, toMachine bool) (end func()) {
+func (s *scenarioRun) cutClients(m *machine, toMachine bool) (end func()) {
 	var paths [][2]string
-	for _, p := range s.people {
+	for _, p := range s.clients {
 		if toMachine {
 			paths = append(paths, [2]string{p.address, m.address})
 		} else {
@@ -94,7 +94,7 @@ func (s *stage) cutClients(m *machine, toMachine bool) (end func()) {
 // separate cuts the network paths between the machines in side and those in others. The returned
 // function restores the paths and resets the affected connections, so that lost messages stay lost
 // and new messages do not have to wait for TCP's next retransmission.
-func (s *stage) separate(side, others []*machine) (end func()) {
+func (s *scenarioRun) separate(side, others []*machine) (end func()) {
 	var paths [][2]string
 	for _, a := range side {
 		for _, b := range others {
@@ -114,7 +114,7 @@ func (s *stage) separate(side, others []*machine) (end func()) {
 
 // cut adds change to the number of faults that affect each path. A path stays cut as long as that
 // number is positive, which allows faults to overlap.
-func (s *stage) cut(paths [][2]string, change int) {
+func (s *scenarioRun) cut(paths [][2]string, change int) {
 	for _, p := range paths {
 		s.cuts[p] += change
 		s.w.net.SetPath(p[0], p[1], simnet.Path{Latency: normal.Latency, Jitter: normal.Jitter, Cut: s.cuts[p] > 0})

@@ -61,11 +61,11 @@ func (d drill) drainForOneBuild() error {
 		return nil
 	}
 	time.Sleep(search.SimBuildTime) // wait for scans of the replicas that moved after the split
-	if err := d.operator.ask(wire.AdminRequest{Op: wire.AdminDrain, Node: d.leader.id}); err != nil {
+	if err := d.operator.request(wire.AdminRequest{Op: wire.AdminDrain, Node: d.leader.id}); err != nil {
 		return err
 	}
 	time.Sleep(search.SimBuildTime)
-	return d.operator.ask(wire.AdminRequest{Op: wire.AdminUndrain, Node: d.leader.id})
+	return d.operator.request(wire.AdminRequest{Op: wire.AdminUndrain, Node: d.leader.id})
 }
 
 // checkSearches sends searches to m until ctx is done. A search may fail only if m itself is shut
@@ -77,7 +77,7 @@ func (d drill) checkSearches(ctx context.Context, m *machine) {
 			continue
 		}
 		process := m.running
-		request, cancel := timeLimit(answerTime)
+		request, cancel := timeLimit(replyTimeout)
 		r := u.redis.do(request, "FT.SEARCH", "drilled", "*", "NOCONTENT")
 		cancel()
 		u.redis.close()

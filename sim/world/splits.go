@@ -41,12 +41,12 @@ func (c *Config) splits() bool {
 func (v *replicaChecker) reachSplitSteps(g *statemachine.Group, entry []byte) {
 	if _, splits := command.SplitOf(entry); splits {
 		v.splitAt = time.Now()
-		v.batches.reached(stepSwitch)
+		v.txns.reached(stepSwitch)
 		return
 	}
 	age := time.Since(v.splitAt)
 	if int(g.ID()) > v.w.cfg.Partitions && age < slowestFirstSnapshot && v.w.faultRand.IntN(30) == 0 {
-		v.batches.reached(stepFirstWrite)
+		v.txns.reached(stepFirstWrite)
 	}
 }
 

@@ -54,13 +54,13 @@ var triggeredFaults = []fault{
 
 // armTriggeredFaults periodically arms a random fault for a random step, until ctx is done.
 func (w *World) armTriggeredFaults(ctx context.Context) {
-	notNow := func(f fault) bool { return !w.has(f.kind) || f.kind == kindDamage }
+	notNow := func(f fault) bool { return !w.has(f.kind) || f.kind == kindCorruption }
 	usual := slices.DeleteFunc(slices.Clone(faults), notNow)
 	special := slices.DeleteFunc(slices.Clone(triggeredFaults), notNow)
 	if !w.cfg.uses(featureTraps) || len(usual) == 0 {
 		return
 	}
-	v := &w.replicaChecker.batches
+	v := &w.replicaChecker.txns
 	steps := batchSteps
 	if w.cfg.splits() {
 		steps = slices.Concat(batchSteps, splitSteps)
@@ -77,7 +77,7 @@ func (w *World) armTriggeredFaults(ctx context.Context) {
 
 // reached injects the fault that is armed for step, if there is one. The fault hits either the
 // coordinator or the node that applied the message.
-func (v *batches) reached(step triggerStep) {
+func (v *txnChecker) reached(step triggerStep) {
 	w := v.w
 	i := slices.IndexFunc(v.triggers, func(t triggeredFault) bool { return t.step == step })
 	if i < 0 {

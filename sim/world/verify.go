@@ -22,7 +22,7 @@ func (o *operator) verify(*machine) { _ = o.order(wire.AdminVerify) }
 func (o *operator) replaceReplica(m *machine) {
 	if o.w.mayLose(m) {
 		partition := o.rng.IntN(o.w.cfg.Partitions)
-		_ = o.ask(wire.AdminRequest{Op: wire.AdminReplace, Partition: &partition, Node: m.id, Force: true})
+		_ = o.request(wire.AdminRequest{Op: wire.AdminReplace, Partition: &partition, Node: m.id, Force: true})
 	}
 }
 
@@ -53,13 +53,13 @@ func (w *World) verifyAll() {
 // checked.
 func verifyRound(ctx context.Context, db *client.Client) error {
 	var started wire.AdminVerifyReply
-	if err := askAt(ctx, db, wire.AdminVerify, &started); err != nil {
+	if err := adminQuery(ctx, db, wire.AdminVerify, &started); err != nil {
 		return err
 	}
 	for next := 0; ; {
 		time.Sleep(300 * time.Millisecond)
 		var st wire.ClusterStatus
-		if err := askAt(ctx, db, wire.AdminStatus, &st); err != nil {
+		if err := adminQuery(ctx, db, wire.AdminStatus, &st); err != nil {
 			return err
 		}
 		for ; next < len(st.Partitions) && st.Partitions[next].Verification.Round >= started.Round; next++ {
@@ -75,7 +75,7 @@ func verifyRound(ctx context.Context, db *client.Client) error {
 
 // adminQuery sends an administrative request that has no arguments, and decodes the response into
 // reply.
-func askAt(ctx context.Context, db *client.Client, op wire.AdminOp, reply any) error {
+func adminQuery(ctx context.Context, db *client.Client, op wire.AdminOp, reply any) error {
 	text, err := db.Admin(ctx, (&wire.AdminRequest{Op: op}).Append(nil))
 	if err != nil {
 		return err

@@ -27,10 +27,10 @@ import (
 // claims.
 type archives struct {
 	*user
-	store   *vfs.Mem
-	refused *machine  // the machine that the store denies access to, or nil
-	lostAt  time.Time // when the store last lost an object
-	claims  []claim
+	store  *vfs.Mem
+	denied *machine  // the machine that the store denies access to, or nil
+	lostAt time.Time // when the store last lost an object
+	claims []claim
 }
 
 const (
@@ -43,7 +43,7 @@ const (
 func (l *archives) openStore(m *machine) func(context.Context, string) (backup.Folder, error) {
 	disk := vfs.Inject(l.store, func(vfs.Op) error {
 		time.Sleep(l.upTo(3 * time.Millisecond)) // give faults a chance to occur during an upload
-		if l.refused == m {
+		if l.denied == m {
 			return syscall.EACCES
 		}
 		return nil
@@ -65,14 +65,14 @@ func (l *archives) run(ctx context.Context) {
 		case 0:
 			l.lose()
 		case 1:
-			l.refused = pick(l.rng, l.w.present())
+			l.denied = pick(l.rng, l.w.present())
 			l.w.countEvent("archive: nodes denied access")
 		case 2:
-			l.refused = nil
+			l.denied = nil
 		}
 		l.sample()
 	}
-	l.refused = nil
+	l.denied = nil
 }
 
 // lose deletes a random object or directory from the store.

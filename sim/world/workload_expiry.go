@@ -29,7 +29,7 @@ type expiring struct {
 type skew struct{ ahead, behind time.Duration }
 
 // observe records a reading of a wall clock, and returns it unchanged.
-func (s *skew) note(wall time.Time) time.Time {
+func (s *skew) observe(wall time.Time) time.Time {
 	ahead := time.Until(wall).Truncate(time.Millisecond)
 	s.ahead = max(s.ahead, ahead)
 	s.behind = max(s.behind, -ahead)

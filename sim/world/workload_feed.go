@@ -69,7 +69,7 @@ func (l *feed) compareKeys() error {
 func (l *feed) readCommands(ctx context.Context) error {
 	seen := map[string]bool{}
 	f, err := l.client.Feed(ctx)
-	for isPassing(ctx, err) && sleepAbout(ctx, l.rng, 100) {
+	for isTransient(ctx, err) && sleepAbout(ctx, l.rng, 100) {
 		f, err = l.client.Feed(ctx)
 	}
 	for ; err == nil; f, err = l.client.Feed(ctx, client.After(f.Position())) {
@@ -108,7 +108,7 @@ func (l *feed) countWrites(commands []client.Command) map[string]int {
 
 // isTransient reports whether err means that the client could not fetch the topology, so that
 // retrying may help.
-func isPassing(ctx context.Context, err error) bool {
+func isTransient(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout))
 }
 

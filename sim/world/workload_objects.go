@@ -71,7 +71,7 @@ func (l *objects) check(ctx context.Context) {
 		l.w.eventually(ctx, "reading "+o.key, func() error { return errorOf(l.whole(visit{u, o, ctx})) })
 		h := o.rec.History()
 		for _, op := range h {
-			l.w.result.note(op.String())
+			l.w.result.addToHash(op.String())
 			l.w.countEvent(l.name + ": " + string(op.Outcome))
 		}
 		l.w.checkObject(l.name, h, l.model)

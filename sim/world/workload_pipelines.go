@@ -267,7 +267,7 @@ func (l *pipelines) check(ctx context.Context) {
 		if !ok {
 			return
 		}
-		l.w.result.note(list.key + got)
+		l.w.result.addToHash(list.key + got)
 		if problem := list.problem(strings.Fields(strings.Trim(got, "[]"))); problem != "" {
 			l.w.fail("%s is %s: %s", list.key, got, problem)
 		}

@@ -109,7 +109,7 @@ func (c *redisConn) receive(deadline time.Time) history.Reply {
 // redisReply determines the outcome of a command from its reply, following the table of errors in
 // docs/consistency.md.
 func redisReply(text string) history.Reply {
-	if message, refused := strings.CutPrefix(text, "!"); refused && checker.NotExecuted(message) {
+	if message, isError := strings.CutPrefix(text, "!"); isError && checker.NotExecuted(message) {
 		return history.Reply{Outcome: history.Failed, Error: text}
 	}
 	switch code, _, _ := strings.Cut(text, " "); code {

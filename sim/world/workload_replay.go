@@ -57,7 +57,7 @@ func (l *replay) run(context.Context) {
 // if the last copy of a record is lost with its disk or node, or is deleted early because of an
 // incorrect clock.
 func (w *World) mayLoseChangeLog() bool {
-	harmfulFaults := []string{kindDisk, kindFull, kindDamage, kindDescriptors}
+	harmfulFaults := []string{kindDisk, kindFull, kindCorruption, kindDescriptors}
 	harmfulFeatures := []string{
 		featureMembers, featureHealthy, featureForming, featureEmptyVolumes, featureLongOutage, featureWiped,
 		featureWrongClock,

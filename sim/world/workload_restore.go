@@ -53,7 +53,7 @@ func (w *World) restoreElsewhere() {
 				Key: string(e.Key), Value: e.Value, Typed: true, ExpiresAt: time.UnixMilli(e.ExpireAt),
 			}
 		}
-		second.holds(want, from.Files)
+		second.checkContents(want, from.Files)
 		w.countEvent("backups: restored")
 	}
 }
@@ -100,7 +100,7 @@ func largeEntries(rng *rand.Rand) (all []backup.Entry) {
 func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Rand) bool {
 	ctx, cancel := timeLimit(time.Minute)
 	db := w.clients[0].client
-	if t, err := db.Topology(ctx); err != nil || from.Fits(t.ClusterID) == nil {
+	if t, err := db.Topology(ctx); err != nil || from.CheckCluster(t.ClusterID) == nil {
 		w.fail("a backup of cluster %s was accepted as a backup of cluster %s (error: %v)",
 			from.ClusterID, t.ClusterID, err)
 	}
@@ -173,7 +173,7 @@ func (s *slowRecords) Read(r *loader.Record) (err error) {
 // checkContents verifies that the cluster contains exactly the entries in want, which come from a
 // backup or from another cluster. Each key's version must be higher than its version in want, and
 // higher than the log index of every backup file in files.
-func (w *World) holds(want map[string]client.Entry, files []backup.File) {
+func (w *World) checkContents(want map[string]client.Entry, files []backup.File) {
 	ctx, cancel := w.liveness()
 	defer cancel()
 	var got map[string]client.Entry

@@ -67,8 +67,8 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(st.ChangeLog.Lacking) > 0 {
-		return fmt.Errorf("undo is not available for the partitions %v", st.ChangeLog.Lacking)
+	if len(st.ChangeLog.WithoutBase) > 0 {
+		return fmt.Errorf("undo is not available for the partitions %v", st.ChangeLog.WithoutBase)
 	}
 	now := time.Now()
 	since := time.UnixMilli(st.ChangeLog.SinceMs)
@@ -89,7 +89,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	state, err := checker.Restored(ctx, past, undo.At(target))
 	if err != nil {
 		after, _ := w.operator.status()
-		if reach := after.ChangeLog; reach != nil && len(reach.Lacking) == 0 && reach.SinceMs <= target.UnixMilli() {
+		if reach := after.ChangeLog; reach != nil && len(reach.WithoutBase) == 0 && reach.SinceMs <= target.UnixMilli() {
 			w.fail("the status advertises undo back to %v, but the restore failed: %v", since.Sub(w.began), err)
 		}
 		return err
@@ -140,7 +140,7 @@ func (l *retention) checkErasure() {
 			return nil
 		})
 		conn.close()
-		if found := fileWith(m.disk.mem, dataDir, secretValue); erased && found != "" && !m.disk.damaged {
+		if found := fileWith(m.disk.mem, dataDir, secretValue); erased && found != "" && !m.disk.corrupted {
 			w.fail("after BGREWRITEAOF, node %d still has a deleted value in %s", m.number, found)
 		}
 		w.countEvent("retention: disks searched")

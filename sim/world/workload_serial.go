@@ -100,7 +100,7 @@ func (l *serial) check(ctx context.Context) {
 	r := l.txns.Check()
 	for i := range r.History {
 		line := r.History[i].String()
-		l.w.result.note(line)
+		l.w.result.addToHash(line)
 		l.w.log.Debug("TRANSACTION " + line)
 	}
 	figures := &l.w.result.Figures

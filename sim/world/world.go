@@ -47,8 +47,8 @@ type World struct {
 	placed          *wire.ClusterStatus       // the status when the cluster last converged
 	configHistories map[uint32]*configHistory // by group
 
-	observer *observer // nil if events are not recorded
-	stage    *stage    // nil if the run has no scenario
+	observer *observer    // nil if events are not recorded
+	scenario *scenarioRun // nil if the run has no scenario
 
 	restoring bool // whether this is a second cluster that receives the data of the first
 	rewound   bool // whether the disks were rolled back, which invalidates the replicaChecker's state
@@ -68,7 +68,7 @@ func Run(cfg Config) *Result {
 	case cfg.Scale:
 		w.scale()
 	default:
-		w.live()
+		w.runPhases()
 	}
 	w.result.Events = w.observer.all()
 	w.stop()
@@ -87,7 +87,7 @@ func newWorld(cfg Config) *World {
 		result:    &Result{Config: cfg},
 	}
 	w.net.SetDefault(normal)
-	w.log = slog.New(&logs{w: w})
+	w.log = slog.New(&logHandler{w: w})
 	w.rec = history.NewRecorder(w.uniqueClock())
 	w.operator = &operator{w: w, rng: w.cfg.random("operator"), network: w.net.Start("10.0.9.1")}
 	w.outside = seeded.NewMachine()
@@ -138,7 +138,7 @@ func (w *World) startCluster() bool {
 }
 
 // runPhases executes all phases of a regular run, as described in the package documentation.
-func (w *World) live() {
+func (w *World) runPhases() {
 	if !w.startCluster() {
 		return
 	}
@@ -151,7 +151,7 @@ func (w *World) live() {
 	go w.armTriggeredFaults(safety)
 	context.AfterFunc(safety, func() {
 		w.heal()
-		w.replicaChecker.batches.awaitFinished()
+		w.replicaChecker.txns.awaitFinished()
 	})
 	w.operator.operate(safety)
 	w.startWorkloads(safety)
@@ -162,12 +162,12 @@ func (w *World) live() {
 	}
 	w.phase("placement")
 	w.operator.busy.Wait()
-	if !w.endsAutoSplits() || !w.awaitConvergence() || !w.serves() {
+	if !w.finishAutoSplits() || !w.awaitConvergence() || !w.serves() {
 		return
 	}
 	w.end()
 	w.rewind()
-	w.setBackOneNode()
+	w.rollBackOneNode()
 	w.blackouts()
 	w.workloads.standby.promote()
 }
@@ -177,7 +177,7 @@ func (w *World) end() {
 	w.phase("end")
 	w.checkWorkloads()
 	w.readAll()
-	w.replicaChecker.batches.awaitFinished()
+	w.replicaChecker.txns.awaitFinished()
 	if w.serves() {
 		w.verifyAll()
 	}
@@ -222,11 +222,11 @@ func (w *World) countEvent(what string) { w.result.Figures.Events.add(what, 1) }
 
 // maxFailures limits the number of failures in a report. Later failures are usually consequences of
 // the first one.
-const mostBroken = 5
+const maxFailures = 5
 
 // fail records a violated guarantee, which makes the run fail. It does not stop the caller.
 func (w *World) fail(format string, args ...any) {
-	if len(w.result.Broken) >= mostBroken {
+	if len(w.result.Broken) >= maxFailures {
 		return
 	}
 	text := fmt.Sprintf("at %v: ", time.Since(w.began)) + fmt.Sprintf(format, args...)
@@ -253,16 +253,16 @@ func (w *World) seeds() string {
 
 // logHandler is the slog.Handler for the nodes and the simulator. It stamps each record with the
 // simulated time, and passes it to the result and to the checkers that watch the logs.
-type logs struct {
+type logHandler struct {
 	w     *World
 	attrs string
 }
 
-func (l *logs) Enabled(_ context.Context, level slog.Level) bool {
+func (l *logHandler) Enabled(_ context.Context, level slog.Level) bool {
 	return l.w.cfg.Verbose || level >= slog.LevelInfo
 }
 
-func (l *logs) Handle(_ context.Context, r slog.Record) error {
+func (l *logHandler) Handle(_ context.Context, r slog.Record) error {
 	l.w.observer.logged(&r)
 	l.w.countAutoSplit(&r)
 	line := fmt.Sprintf("%11.6f %-5v%s %s", time.Since(l.w.began).Seconds(), r.Level, l.attrs, r.Message)
@@ -279,7 +279,7 @@ func (l *logs) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-func (l *logs) WithAttrs(attrs []slog.Attr) slog.Handler {
+func (l *logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	more := *l
 	for _, a := range attrs {
 		more.attrs += " " + a.String()
@@ -287,7 +287,7 @@ func (l *logs) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &more
 }
 
-func (l *logs) WithGroup(string) slog.Handler { return l }
+func (l *logHandler) WithGroup(string) slog.Handler { return l }
 
 // attribute returns the value of the attribute of r with the given key, or the zero Value if there
 // is none.

@@ -28,18 +28,18 @@ func TestImports_PointOneWay(t *testing.T) {
 
 // Production code must not import test infrastructure. The rule holds under every build tag,
 // because moduleFiles reads all files, and mayImport cannot grant an exception to it.
-func TestImports_ProductNeverImportsTheMeansOfTesting(t *testing.T) {
-	const meansOfTesting = "sim/... lab/... testkit/... test/... learn/killtest learn/15-tradeoffs"
+func TestImports_ProductionCodeNeverImportsTestPackages(t *testing.T) {
+	const testPackages = "sim/... lab/... testkit/... test/... learn/killtest learn/15-tradeoffs"
 	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range files {
-		if f.Test || matches(meansOfTesting, f.Package) {
+		if f.Test || matches(testPackages, f.Package) {
 			continue
 		}
 		for _, imported := range f.Imports {
-			if target, ours := relative(imported); ours && matches(meansOfTesting, target) {
+			if target, ours := relative(imported); ours && matches(testPackages, target) {
 				t.Errorf("%s imports the test package %s; have the test inject the dependency instead, as "+
 					"with node.Machine", f.Path, target)
 			}
@@ -67,7 +67,7 @@ func TestImports_SearchIsALeaf(t *testing.T) {
 
 // Package raftgroup works with any state machine, so it must not depend on VegaDB's state machine,
 // even indirectly.
-func TestImports_RaftgroupKnowsNoCommandsTablesOrProtocols(t *testing.T) {
+func TestImports_RaftgroupIsIndependentOfTheStateMachine(t *testing.T) {
 	const forbidden = "command/... types/... storage/store protocol/wire protocol/resp cluster/txn " +
 		"cluster/statemachine changelog/... node/..."
 	files, err := moduleFiles()
@@ -96,7 +96,7 @@ func TestImports_RaftgroupKnowsNoCommandsTablesOrProtocols(t *testing.T) {
 	}
 }
 
-func TestPackages_EveryPackageHasItsContractInOnePlace(t *testing.T) {
+func TestPackages_EveryMultiFilePackageHasADocFile(t *testing.T) {
 	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)

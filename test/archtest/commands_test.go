@@ -40,7 +40,7 @@ func (f nameFinder) isName(e ast.Expr) bool {
 	return false
 }
 
-func isText(e ast.Expr) bool {
+func isStringLiteral(e ast.Expr) bool {
 	literal, ok := e.(*ast.BasicLit)
 	return ok && literal.Kind == token.STRING && literal.Value != `""`
 }
@@ -64,10 +64,10 @@ func (f nameFinder) visit(n ast.Node) (compares bool) {
 		return f.isName(n.Tag)
 	case *ast.BinaryExpr:
 		both := []ast.Expr{n.X, n.Y}
-		return n.Op != token.ADD && slices.ContainsFunc(both, f.isName) && slices.ContainsFunc(both, isText)
+		return n.Op != token.ADD && slices.ContainsFunc(both, f.isName) && slices.ContainsFunc(both, isStringLiteral)
 	case *ast.CallExpr:
 		called := types.ExprString(n.Fun)
-		hasTexts := strings.HasPrefix(called, "slices.") || slices.ContainsFunc(n.Args, isText)
+		hasTexts := strings.HasPrefix(called, "slices.") || slices.ContainsFunc(n.Args, isStringLiteral)
 		return comparingCall.MatchString(called) && hasTexts && slices.ContainsFunc(n.Args, f.isName)
 	}
 	return false

@@ -11,7 +11,7 @@ import (
 // link matches the target of a Markdown link.
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
-func TestLinks_BetweenThePagesLeadSomewhere(t *testing.T) {
+func TestLinks_PointToExistingFilesAndHeadings(t *testing.T) {
 	var pages []string
 	for _, pattern := range []string{
 		"*.md", "docs/*.md", "docs/*/*.md", "learn/*.md", "learn/*/*.md", "*/README.md", "lab/*/*.md",

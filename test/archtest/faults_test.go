@@ -24,7 +24,7 @@ var (
 )
 
 // moduleTests maps the name of each test and fuzz function to the packages that declare it.
-func testsOfModule(t *testing.T) map[string][]string {
+func moduleTests(t *testing.T) map[string][]string {
 	t.Helper()
 	files, err := moduleFiles()
 	if err != nil {
@@ -47,7 +47,7 @@ func testsOfModule(t *testing.T) map[string][]string {
 }
 
 func TestPages_NameOnlyTestsThatExist(t *testing.T) {
-	packages := testsOfModule(t)
+	packages := moduleTests(t)
 	pages, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -79,12 +79,12 @@ func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, wrong := range faultProblems(string(text), testsOfModule(t)) {
+	for _, wrong := range faultProblems(string(text), moduleTests(t)) {
 		t.Errorf("problem in the fault table in %s: %s", page, wrong)
 	}
 }
 
-func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
+func TestFaults_MissingOrUntestedFaultIsReported(t *testing.T) {
 	packages := map[string][]string{"TestTorn": {"internal/node"}, "TestLost": {"test/faults"}}
 	var rows strings.Builder
 	rows.WriteString("| fault | guarantee | test | command |\n| --- | --- | --- | --- |\n")

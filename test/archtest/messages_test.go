@@ -50,7 +50,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/command", `^(op[A-Z]|entry(Has|Steps|RESP|Once)|If[A-Z]|KeepTTL|ReturnOld|hasExpiry|Expire[A-Z]{2}$|formats$)`},
 }
 
-func TestMessagesBetweenNodes_ChangeOnlyWithTheVersionOfThePeerProtocol(t *testing.T) {
+func TestMessagesBetweenNodes_ChangeOnlyWithThePeerProtocolVersion(t *testing.T) {
 	now := declaredMessages(t)
 	old, err := os.ReadFile(messagesFile)
 	if err != nil && !*updateMessages {

@@ -31,7 +31,7 @@ func readModule(root string) (files []sourceFile, err error) {
 		switch {
 		case err != nil || name == ".":
 			return err
-		case d.IsDir() && (skippedFolder.MatchString(d.Name()) || isModule(filepath.Join(root, name))):
+		case d.IsDir() && (skippedDir.MatchString(d.Name()) || isModule(filepath.Join(root, name))):
 			return fs.SkipDir
 		case path.Ext(name) != ".go":
 			return nil
@@ -44,7 +44,7 @@ func readModule(root string) (files []sourceFile, err error) {
 }
 
 // skippedDir matches the names of directories that the go command ignores.
-var skippedFolder = regexp.MustCompile(`^[._]|^testdata$`)
+var skippedDir = regexp.MustCompile(`^[._]|^testdata$`)
 
 func isModule(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "go.mod"))

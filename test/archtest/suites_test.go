@@ -72,7 +72,7 @@ var (
 // A -run pattern that matches no test passes silently, for example after a rename. Every command in
 // the Makefile and in CI that uses -run must therefore go through require-tests.sh.
 func TestTargets_FailIfTheySelectNoTest(t *testing.T) {
-	tests := slices.Collect(maps.Keys(testsOfModule(t)))
+	tests := slices.Collect(maps.Keys(moduleTests(t)))
 	files, err := filepath.Glob(filepath.Join(root, ".github/workflows/*"))
 	if err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ const foreignNames = "currentTerm votedFor commitIndex lastApplied nextIndex mat
 	"CheckQuorum redis.call f.Sync"
 
 func TestTour_NamesOnlyCodeThatExists(t *testing.T) {
-	known := namesOfModule(t)
+	known := moduleNames(t)
 	for name := range strings.FieldsSeq(foreignNames) {
 		known[name] = true
 	}
@@ -52,7 +52,7 @@ func TestTour_NamesOnlyCodeThatExists(t *testing.T) {
 	}
 }
 
-func TestTour_LinksAtMostTwelveFilesOfTheProduct(t *testing.T) {
+func TestTour_LinksAtMostTwelveSourceFiles(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "docs/tour.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ func TestPages_NameOnlyMutantsThatExist(t *testing.T) {
 // moduleNames returns the set of names that a page may mention: the names of Go files and of
 // declared identifiers, the latter both alone and qualified by their type or package, and the names
 // used from the Raft library.
-func namesOfModule(t *testing.T) map[string]bool {
+func moduleNames(t *testing.T) map[string]bool {
 	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ var unitProgram = regexp.MustCompile(`(?m)^Exec\w+=(\S+)`)
 
 // VegaDB's OS packages declare no dependencies, and a minimal Debian system does not even have
 // /bin/kill.
-func TestUnits_RunOnlyOurProgramsAndTheShell(t *testing.T) {
+func TestUnits_RunOnlyOurBinariesAndTheShell(t *testing.T) {
 	units, err := filepath.Glob(filepath.Join(root, "packaging/*.service"))
 	if err != nil || len(units) == 0 {
 		t.Fatalf("no systemd units found (%v)", err)

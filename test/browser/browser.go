@@ -11,14 +11,14 @@ import (
 )
 
 // stepTimeout limits each action and wait. It is generous because the machine may be busy.
-const patience = time.Minute
+const stepTimeout = time.Minute
 
 // Page is a browser tab. Its methods fail the test if an action does not succeed.
 type Page struct {
 	t   *testing.T
 	ctx context.Context
 
-	refusalsExpected atomic.Bool
+	forbiddenExpected atomic.Bool
 }
 
 // Open starts a browser with a laptop-sized window and navigates to url. Any error that the page
@@ -38,7 +38,7 @@ func Open(t *testing.T, url string) *Page {
 			if err != nil {
 				return
 			}
-			if p.refusalsExpected.Load() && strings.Contains(m.Text, "status of 403") {
+			if p.forbiddenExpected.Load() && strings.Contains(m.Text, "status of 403") {
 				continue
 			}
 			if m.Type == chromedp.ConsoleError || m.Type == chromedp.ConsoleException {
@@ -52,7 +52,7 @@ func Open(t *testing.T, url string) *Page {
 
 func (p *Page) do(a chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	ctx, cancel := context.WithTimeout(p.ctx, stepTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, a); err != nil {
 		p.t.Fatal(err)
@@ -61,7 +61,7 @@ func (p *Page) do(a chromedp.Action[chromedp.Void]) {
 
 // ExpectForbidden allows later requests to fail with 403 Forbidden. The browser logs such responses
 // as errors, which would otherwise fail the test.
-func (p *Page) ExpectRefusals() { p.refusalsExpected.Store(true) }
+func (p *Page) ExpectForbidden() { p.forbiddenExpected.Store(true) }
 
 // Resize sets the size of the window, in CSS pixels.
 func (p *Page) Resize(width, height int64) {
@@ -75,7 +75,7 @@ func (p *Page) Go(url string) { p.t.Helper(); p.do(chromedp.Navigate(url)) }
 // Click clicks the first element that matches a CSS selector.
 func (p *Page) Click(selector string) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	ctx, cancel := context.WithTimeout(p.ctx, stepTimeout)
 	defer cancel()
 	// If the page redraws the element between the lookup and the click, the click fails without any
 	// effect, so it is safe to retry.
@@ -95,7 +95,7 @@ func (p *Page) Press(keys string) { p.t.Helper(); p.do(chromedp.KeyEvent(keys)) 
 // Wait waits until a JavaScript expression is true.
 func (p *Page) Wait(expression string) {
 	p.t.Helper()
-	_, err := chromedp.Run(p.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(patience)))
+	_, err := chromedp.Run(p.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(stepTimeout)))
 	if err != nil {
 		text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string]("document.body.innerText"))
 		p.t.Fatalf("waiting for %s: %v\npage text:\n%s", expression, err, text)

@@ -159,7 +159,7 @@ func TestLab_FaultCanBeClicked(t *testing.T) {
 
 // Experiments 8 and 10 use faults that the menu does not offer. Opening their runs in free play
 // must preserve those faults.
-func TestLab_FormKeepsTheRunOfAnExperiment(t *testing.T) {
+func TestLab_FormPreservesTheFaultsOfAnExperiment(t *testing.T) {
 	p := Open(t, laboratory)
 	for _, number := range []int{8, 10} {
 		p.Go(fmt.Sprintf("%s#/%d", laboratory, number))
@@ -184,7 +184,7 @@ func TestLab_RingShowsTheMoves(t *testing.T) {
 	p.Wait(fmt.Sprintf("%s === '12,%s,16'", counts, toTheEnd(p, 11, "0,0").Found))
 }
 
-func TestLab_PhoneShowsLabelsAndBeginsAtTheTitle(t *testing.T) {
+func TestLab_PhoneShowsLabelsAndScrollsToTheTitle(t *testing.T) {
 	p := Open(t, laboratory+"#/1")
 	p.Resize(390, 844)
 	p.Click("[data-guess]")
@@ -306,7 +306,7 @@ func TestLab_KeyCanBeFollowed(t *testing.T) {
 
 // When a simulation fails, its failure message includes a link that opens the run in the
 // laboratory.
-func TestLab_LinkOfAFailingSeedOpensIt(t *testing.T) {
+func TestLab_FailureLinkOpensTheFailingRun(t *testing.T) {
 	for _, flags := range []string{"-seed 3 -safety-ms 1000", "-seed 4 -safety-ms 1000 -features none -faults power -every-ms 200 -mutant early-ack"} {
 		_, order, _ := strings.Cut(world.Link(flags), "#")
 		p := Open(t, laboratory+"#"+order)

@@ -35,10 +35,10 @@ func TestUser_IsNeverRoot(t *testing.T) {
 		})
 	}
 	t.Run("without the capabilities to switch users", func(t *testing.T) {
-		run(t, "--cap-drop ALL").wantRefusal("does not run as root", "set the user to 999")
+		run(t, "--cap-drop ALL").wantFailure("does not run as root", "set the user to 999")
 	})
 	t.Run("a misspelled directory", func(t *testing.T) {
-		run(t, "", "--dir", "/dtaa").wantRefusal("create the directory")
+		run(t, "", "--dir", "/dtaa").wantFailure("create the directory")
 	})
 	t.Run("a router", func(t *testing.T) {
 		c := run(t, "", "vega-router", "--cluster", "127.0.0.1:1")
@@ -51,7 +51,7 @@ func TestUser_IsNeverRoot(t *testing.T) {
 // The first container runs with the user and arguments of release 0.1.0, and the second with
 // today's defaults. Package test/tools checks that the files written by that release remain
 // readable.
-func TestVolume_OfTheFirstReleaseKeepsItsDataAndItsOwner(t *testing.T) {
+func TestVolume_FromTheFirstReleaseKeepsItsDataAndOwner(t *testing.T) {
 	volume := " --volume " + directory(t, 65532) + ":/data"
 	old := run(t, "--user 65532:65532"+volume,
 		strings.Fields("vega-server --addr 0.0.0.0:8342 --data-dir /data --allow-no-auth")...)
@@ -81,11 +81,11 @@ func TestArguments_ReachTheServer(t *testing.T) {
 		}
 	})
 	t.Run("a replica", func(t *testing.T) {
-		run(t, "", "--replicaof", "primary", "6379").wantRefusal("replicaof")
+		run(t, "", "--replicaof", "primary", "6379").wantFailure("replicaof")
 	})
 	t.Run("a cluster node without a secret", func(t *testing.T) {
 		run(t, "", strings.Fields("--peer-addr 0.0.0.0:8344 --advertise-peer-addr a:8344 --advertise-addr a:6379")...).
-			wantRefusal("cluster-secret-file")
+			wantFailure("cluster-secret-file")
 	})
 }
 

@@ -148,7 +148,7 @@ func (c container) stop() {
 
 // wantFailure checks that the container exits with code 1 and that its log contains all of the
 // given phrases.
-func (c container) wantRefusal(words ...string) {
+func (c container) wantFailure(words ...string) {
 	c.t.Helper()
 	if code := podman(c.t, "wait", c.id); code != "1" {
 		c.t.Errorf("exit code = %s, want 1", code)

@@ -28,7 +28,7 @@ type startFile struct {
 	redisFlags []string // flags that determine which files Redis leaves in the volume
 	// wantErr is a substring of the error expected on a volume that Redis has used. It is empty if
 	// the server should start normally.
-	refusal string
+	wantErr string
 }
 
 const (
@@ -82,7 +82,7 @@ var startFiles = []startFile{
 				--include /tmp/common.conf --include /tmp/primary.conf`,
 		health:   `test "$(REDISCLI_AUTH=$PASSWORD timeout -s 15 30 redis-cli -h localhost -p 6379 ping)" = PONG`,
 		password: password, user: 1001, redisFlags: []string{"--appendonly", "yes", "--save", ""},
-		refusal: "append-only file",
+		wantErr: "append-only file",
 	},
 	{
 		project:  "a collection of templates",
@@ -165,7 +165,7 @@ func TestStartFiles_WorkOnANewVolume(t *testing.T) {
 	}
 }
 
-func TestStartFiles_KeepTheDataOfRedisOrRefuseToStart(t *testing.T) {
+func TestStartFiles_KeepRedisDataOrFailToStart(t *testing.T) {
 	for _, f := range startFiles {
 		if f.noVolume {
 			continue
@@ -177,8 +177,8 @@ func TestStartFiles_KeepTheDataOfRedisOrRefuseToStart(t *testing.T) {
 			}
 			volume := usedVolume(t, owner, f.redisFlags...)
 			c := f.start(t, volume)
-			if f.refusal != "" {
-				c.wantRefusal(f.refusal)
+			if f.wantErr != "" {
+				c.wantFailure(f.wantErr)
 				return
 			}
 			dump, err := os.ReadFile(filepath.Join(volume, "dump.rdb"))

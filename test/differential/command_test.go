@@ -77,7 +77,7 @@ func dialBoth(t *testing.T) (redis, vega *resptest.Client) {
 	return resptest.Dial(t, realredis.Start(t)), resptest.Dial(t, vegadbtest.Start(t).Addr())
 }
 
-func TestCommandInfo_IsThatOfRedisForEveryCommand(t *testing.T) {
+func TestCommandInfo_MatchesRedisForEveryCommand(t *testing.T) {
 	redis, vega := dialBoth(t)
 	names, _ := values([]byte(vega.Do("COMMAND", "LIST")), 1)
 	compared := 0
@@ -100,7 +100,7 @@ func TestCommandInfo_IsThatOfRedisForEveryCommand(t *testing.T) {
 	}
 }
 
-func TestCommandGetKeysAndFlags_IsThatOfRedis(t *testing.T) {
+func TestCommandGetKeysAndFlags_MatchesRedis(t *testing.T) {
 	redis, vega := dialBoth(t)
 	g := readGrammar(t)
 	reported := map[string]bool{}

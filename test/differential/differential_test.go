@@ -31,9 +31,9 @@ var (
 )
 
 // maxDifferences is the number of reported differences after which the test gives up.
-const atMost = 100
+const maxDifferences = 100
 
-func TestCommands_GiveTheRepliesAndDataOfRedis(t *testing.T) {
+func TestCommands_MatchRedisRepliesAndData(t *testing.T) {
 	t.Run("plain", func(t *testing.T) { compareCommands(t, newComparison(t)) })
 	t.Run("compressed", func(t *testing.T) {
 		compareCommands(t, newComparison(t, func(c *vegadb.Config) { c.Compression = true }))
@@ -53,8 +53,8 @@ func compareCommands(t *testing.T, c *comparison) {
 		steps := g.sequence(seed, *only)
 		commands += len(steps)
 		c.examine(seed, steps)
-		if seed++; len(c.seen) >= atMost {
-			t.Fatalf("giving up after %d differences", atMost)
+		if seed++; len(c.seen) >= maxDifferences {
+			t.Fatalf("giving up after %d differences", maxDifferences)
 		}
 	}
 	t.Logf("compared %d commands", commands)
@@ -63,7 +63,7 @@ func compareCommands(t *testing.T, c *comparison) {
 // Each pipeline concatenates several sequences, so that it spans several bundles (the groups of
 // pipelined commands that the server executes together). In a cluster, the pipelines are sent to
 // each node in turn, to cover both leaders and followers.
-func TestPipelines_GiveTheRepliesOfRedisAtAnySize(t *testing.T) {
+func TestPipelines_MatchRedisAtAnyClusterSize(t *testing.T) {
 	seed := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
 	for _, size := range []struct{ nodes, partitions int }{{1, 1}, {1, 12}, {3, 1}, {3, 12}} {
 		t.Run(fmt.Sprintf("%d nodes, %d partitions", size.nodes, size.partitions), func(t *testing.T) {

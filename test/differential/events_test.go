@@ -29,7 +29,7 @@ end redis.call('SETRANGE', 's1', 40000, 'x')`
 // The generated sequences contain plain commands, transactions, and scripts that a standalone node
 // runs in place. To cover the other execution paths, some sequences start with large values and
 // some run as jobs. The first seed determines which node of the cluster the client connects to.
-func TestEvents_AreThoseOfRedisOnEveryPath(t *testing.T) {
+func TestEvents_MatchRedisOnEveryPath(t *testing.T) {
 	first := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
 	g := readGrammar(t)
 	onePartition := func(c *vegadb.Config) { c.Partitions = 1 }

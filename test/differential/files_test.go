@@ -95,7 +95,7 @@ const setsInAFile = 500
 // TestFiles_RandomDataSurvivesARoundTrip has a real server write a snapshot of generated data sets,
 // loads the snapshot into VegaDB, and then starts another real server on VegaDB's dump. The data
 // must be the same at each stage.
-func TestFiles_RandomDataMovesByFiles(t *testing.T) {
+func TestFiles_RandomDataSurvivesARoundTrip(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		g := readGrammar(t)
 		first := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
@@ -204,7 +204,7 @@ func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
 }
 
 // The test uses the vectorset module, which is built into Redis 8.
-func TestFiles_MayHaveValuesOfModules(t *testing.T) {
+func TestFiles_ModuleValuesAreReportedAndSkipped(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		old := startOld(t, program, t.TempDir())
 		old.Do("DEBUG", "POPULATE", "100")
@@ -221,7 +221,7 @@ func TestFiles_MayHaveValuesOfModules(t *testing.T) {
 }
 
 // Snapshots written by Redis Cluster nodes also record the size of each slot.
-func TestFiles_OfClusterNodesAreRead(t *testing.T) {
+func TestFiles_FromClusterNodesAreLoaded(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		old := startOld(t, program, t.TempDir(), "--cluster-enabled", "yes", "--cluster-port", freePort(t))
 		old.Do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")

@@ -27,7 +27,7 @@ func servers() []string {
 	return strings.FieldsFunc(os.Getenv("MIGRATE_SERVERS"), func(r rune) bool { return r == ':' })
 }
 
-func TestFollower_HasWhatTheOldServerHas(t *testing.T) {
+func TestFollower_MirrorsTheOldServer(t *testing.T) {
 	eachServer(t, followGenerated)
 }
 

@@ -12,13 +12,13 @@ import (
 
 // oddOneIn sets how often a rule expands to one of its unusual alternatives: once in this many
 // expansions, on average.
-const oddly = 15
+const oddOneIn = 15
 
 // A node is one element of a command form: a literal, a rule, or a group of alternatives.
 type node struct {
-	literal, rule string
-	group         [][]node
-	least, most   int // how many times a group may occur
+	literal, rule      string
+	group              [][]node
+	minCount, maxCount int // how many times a group may occur
 }
 
 // A form is a line of the grammar from which commands are generated.
@@ -101,18 +101,18 @@ func (p *parser) alternatives(closing string) [][]node {
 			list = append(list, nil)
 		case "(":
 			p.at++
-			n := node{group: p.alternatives(")"), least: 1, most: 1}
+			n := node{group: p.alternatives(")"), minCount: 1, maxCount: 1}
 			switch p.words[p.at] {
 			case ")+":
-				n.most = 3
+				n.maxCount = 3
 			case ")*":
-				n.least = 0
-				n.most = 3
+				n.minCount = 0
+				n.maxCount = 3
 			}
 			add(n)
 		case "[":
 			p.at++
-			add(node{group: p.alternatives("]"), most: 1})
+			add(node{group: p.alternatives("]"), maxCount: 1})
 		case ")", ")+", ")*", "]":
 			if closing != word[:1] {
 				p.t.Fatalf("%s: unexpected %s", p.line, word)
@@ -140,12 +140,12 @@ func (g *grammar) expand(r *rand.Rand, words []string, parts []node) []string {
 	for _, n := range parts {
 		switch {
 		case n.group != nil:
-			for range n.least + r.IntN(n.most-n.least+1) {
+			for range n.minCount + r.IntN(n.maxCount-n.minCount+1) {
 				words = g.expand(r, words, n.group[r.IntN(len(n.group))])
 			}
 		case g.rules[n.rule] != nil:
 			list := g.rules[n.rule]
-			if odd := g.odd[n.rule]; odd != nil && r.IntN(oddly) == 0 {
+			if odd := g.odd[n.rule]; odd != nil && r.IntN(oddOneIn) == 0 {
 				list = odd
 			}
 			words = g.expand(r, words, list[r.IntN(len(list))])

@@ -41,7 +41,7 @@ type oldWorld struct {
 
 // followPermissions are the ACL permissions that docs/migrate.md lists for the user that
 // vega-client follow logs in as.
-const rights = "+psync +replconf +ping +info +select +multi +exec +dump +pexpiretime +command +cluster +scan +randomkey +pttl +client +config"
+const followPermissions = "+psync +replconf +ping +info +select +multi +exec +dump +pexpiretime +command +cluster +scan +randomkey +pttl +client +config"
 
 // oldWorlds holds a start function for each kind of deployment that a migration must support.
 var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
@@ -57,7 +57,7 @@ var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 	},
 	"user": func(t *testing.T, program string) oldWorld {
 		port := freePort(t)
-		users := "--user mover on >moves ~* " + rights + " --user app on >writes ~* +@all --user default off"
+		users := "--user mover on >moves ~* " + followPermissions + " --user app on >writes ~* +@all --user default off"
 		realredis.StartProgram(t, program, append([]string{"--port", port}, strings.Fields(users)...)...)
 		return oldWorld{URL: "redis://app:writes@127.0.0.1:" + port, follow: []string{"redis://mover:moves@127.0.0.1:" + port}}
 	},

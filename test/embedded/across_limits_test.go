@@ -211,10 +211,10 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 			t.Fatal(err)
 		}
 		name := regexp.MustCompile(fmt.Sprintf(`^CLUSTERDOWN .*partition %d\b`, ring.Even(6).Of([]byte(lost))))
-		var refused sync.WaitGroup
+		var rejected sync.WaitGroup
 		for _, port := range []*redis.Client{c.proxy, other} {
 			for _, args := range [][]any{{"MSET", here + "2", 2, lost, 2}, {"MGET", here + "2", lost}} {
-				refused.Go(func() {
+				rejected.Go(func() {
 					// On a stalling machine, the deadline can expire before the rejection arrives,
 					// so retry.
 					var err error
@@ -231,13 +231,13 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 				})
 			}
 		}
-		defer refused.Wait()
+		defer rejected.Wait()
 		for served := range 10 {
 			if err := c.proxy.MSet(ctx, here, served, there, served).Err(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		refused.Wait()
+		rejected.Wait()
 		if n, err := c.proxy.Exists(ctx, here+"2").Result(); n != 0 || err != nil {
 			t.Fatalf("EXISTS after the rejected MSET = %d, %v; want 0", n, err)
 		}
@@ -326,7 +326,7 @@ func TestAcrossPartitions_AnEndlessScriptDelaysOnlyItsKeys(t *testing.T) {
 	})
 }
 
-func TestAcrossPartitions_WritesToAnUndeclaredKeyStarveNoSlowScript(t *testing.T) {
+func TestAcrossPartitions_WritesToAnUndeclaredKeyDoNotStarveASlowScript(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -359,7 +359,7 @@ func TestAcrossPartitions_WritesToAnUndeclaredKeyStarveNoSlowScript(t *testing.T
 	})
 }
 
-func TestAcrossPartitions_AScriptWithoutKeysGoesOnAfterAWriteAboveTheMemoryLimit(t *testing.T) {
+func TestAcrossPartitions_KeylessScriptContinuesAfterCatchingOOM(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()

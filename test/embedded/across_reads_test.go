@@ -101,7 +101,7 @@ func TestReadAcross_NeedsNoReservationIfOneNodeLeadsAllBusyPartitions(t *testing
 // A single client writes, so the keys pass through a known sequence of states. Each cross-partition
 // read must return a state that could have been current while the read was running. The link
 // latencies keep changing, so that the replicas on a node lag by different amounts.
-func TestReadAcross_ShowsOneMoment(t *testing.T) {
+func TestReadAcross_ReturnsAConsistentSnapshot(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, z *zones) {
 		rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 		keys := strings.Fields(z.keys.Replace("$a $b $x $y"))

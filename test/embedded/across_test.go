@@ -89,7 +89,7 @@ func keepLeadersSpread(t *testing.T, cluster *vegadb.DevCluster) {
 	}
 }
 
-func TestPartitions_DoNotShowAtTheClientPort(t *testing.T) {
+func TestPartitions_AreInvisibleOnTheClientPort(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range suite.Size([]int{3}, []int{3, 5}) {
@@ -394,7 +394,7 @@ func TestMulti_QueuedWriteGetsOOMAtTheClientPortOfAFullNode(t *testing.T) {
 	})
 }
 
-func TestEval_GoesOnInAnotherPartitionAfterItHasCaughtOOM(t *testing.T) {
+func TestEval_ContinuesInAnotherPartitionAfterCatchingOOM(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = spreadPartitions })

@@ -43,7 +43,7 @@ func TestBacklog_ACommitMayExceedALogRecordIfAllReplicasHaveTheMemory(t *testing
 	})
 }
 
-func TestBacklog_AScriptOnMuchDataOutlastsTheProxyTimeout(t *testing.T) {
+func TestBacklog_BulkScriptOutlastsTheProxyTimeout(t *testing.T) {
 	t.Parallel()
 	// The padding makes the proxy compile the script on a worker. A bubble's clock does not advance
 	// during computation, so the script passes time with a slow read of KEYS[2]. It then runs

@@ -99,7 +99,7 @@ func (b *breakable) cut(addr string) {
 	}
 }
 
-func TestClientTracking_NoCacheKeepsAnOldValueAfterAFault(t *testing.T) {
+func TestClientTracking_CachesAreNotStaleAfterAFault(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const keys = 24

@@ -49,14 +49,14 @@ func clusterStatus(t *testing.T, db *client.Client) (st wire.ClusterStatus) {
 }
 
 // callsAt returns the number of GET and SET calls that a node has served and rejected.
-func callsAt(n *vegadb.Node) (served, refused uint64) {
+func callsAt(n *vegadb.Node) (served, rejected uint64) {
 	for _, c := range n.Facts().Commands {
 		if c.Name == "get" || c.Name == "set" {
 			served += c.Latency.Count() - c.Errors
-			refused += c.Errors
+			rejected += c.Errors
 		}
 	}
-	return served, refused
+	return served, rejected
 }
 
 // testFindsTheLeaders checks that a cluster client routes its commands correctly, both before and
@@ -74,8 +74,8 @@ func testFindsTheLeaders(t *testing.T, cluster *vegadb.DevCluster, set func(key,
 			}
 		}
 		for _, n := range cluster.Nodes() {
-			_, refused := callsAt(n)
-			redirected += refused
+			_, rejected := callsAt(n)
+			redirected += rejected
 		}
 		return redirected
 	}

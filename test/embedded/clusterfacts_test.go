@@ -18,7 +18,7 @@ import (
 
 // The test reads at every consistency level, and then checks that the nodes' statistics reflect
 // this activity, both in Facts and in INFO.
-func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
+func TestFacts_ReflectClientActivityInACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startDevCluster(t, 3)
@@ -46,16 +46,16 @@ func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 				}
 			}
 		}
-		var told string
+		var problem string
 		for deadline := time.Now().Add(30 * time.Second); ; {
-			told = cmp.Or(figures(c, each), missingInInfo(redisInfo(t, c.Addrs()[0])))
-			if told == "" || time.Now().After(deadline) {
+			problem = cmp.Or(statsMismatch(c, each), missingInInfo(redisInfo(t, c.Addrs()[0])))
+			if problem == "" || time.Now().After(deadline) {
 				break
 			}
 			time.Sleep(20 * time.Millisecond)
 		}
-		if told != "" {
-			t.Errorf("the statistics are still wrong after 30s: %s", told)
+		if problem != "" {
+			t.Errorf("the statistics are still wrong after 30s: %s", problem)
 		}
 	})
 }
@@ -77,7 +77,7 @@ func missingInInfo(info string) string {
 
 // statsMismatch describes the first statistic that does not have its expected value, or returns "".
 // The caller must retry, because the statistics lag slightly.
-func figures(c *vegadb.DevCluster, each uint64) string {
+func statsMismatch(c *vegadb.DevCluster, each uint64) string {
 	reads := map[string]uint64{}
 	hits := uint64(0)
 	sessions := int64(0)

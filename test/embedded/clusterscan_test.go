@@ -35,7 +35,7 @@ func clusterScan(t *testing.T, c redis.UniversalClient, between func(page int), 
 	return found
 }
 
-func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
+func TestClusterScan_FindsEveryKeyEvenDuringASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const keys = 300

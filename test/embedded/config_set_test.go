@@ -61,7 +61,7 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 	})
 }
 
-func TestConfigSet_AtTwoNodesAtOnceLeavesOneValue(t *testing.T) {
+func TestConfigSet_ConcurrentChangesOnTwoNodesConverge(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 2).Nodes()
@@ -83,7 +83,7 @@ func TestConfigSet_AtTwoNodesAtOnceLeavesOneValue(t *testing.T) {
 
 // If a node kept the old password, CONFIG REWRITE would write it to the configuration file, and the
 // node would accept it again after a restart.
-func TestConfigSet_GivesRequirePassToAllNodes(t *testing.T) {
+func TestConfigSet_PropagatesRequirePassToAllNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.ACLPasswordHash = config.HashSHA256 }).Nodes()
@@ -101,7 +101,7 @@ func TestConfigSet_GivesRequirePassToAllNodes(t *testing.T) {
 	})
 }
 
-func TestConfigGet_GetsNoPermIfTheUserOfTheRouterLacksTheRight(t *testing.T) {
+func TestConfigGet_ReturnsNoPermIfTheRouterUserIsNotPermitted(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
 	router := dialRESP3(t, inprocess.StartRouter(t, []string{addr}).Addr())
@@ -163,7 +163,7 @@ func TestMulti_QueuedWriteGetsOOMAtAClientPortWithoutAReplica(t *testing.T) {
 	})
 }
 
-func TestOOM_HasTheTextOfRedisAtARouter(t *testing.T) {
+func TestOOM_RouterReturnsTheRedisErrorText(t *testing.T) {
 	t.Parallel()
 	c := dialRESP3(t, inprocess.StartRouter(t, []string{vegadbtest.Start(t).Addr()}).Addr())
 	c.WantWords("OK", "CONFIG SET maxmemory 1")

@@ -50,7 +50,7 @@ func until[T any](b *browser, path string, done func(reply T) bool) T {
 	}
 }
 
-func TestConsole_ReportsOfAllNodesCountEachCallOfAClientOnce(t *testing.T) {
+func TestConsole_NodeReportsCountEachClientCallOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) {
@@ -137,7 +137,7 @@ func (b *browser) slowKeys(command string) (keys []string) {
 	return keys
 }
 
-func TestConsole_SlowCommandsHaveTheKeysThatTheUserMayRead(t *testing.T) {
+func TestConsole_SlowLogShowsOnlyKeysThatTheUserMayRead(t *testing.T) {
 	t.Parallel()
 	b := startConsole(t, config.ConsoleWrite)
 	port := openRedis(t, &redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann", ReadTimeout: -1})
@@ -161,7 +161,7 @@ func TestConsole_SlowCommandsHaveTheKeysThatTheUserMayRead(t *testing.T) {
 	}
 }
 
-func TestConsole_SlowCommandsThatAreAnsweredAtOnceHaveTheirKey(t *testing.T) {
+func TestConsole_SlowLogShowsKeysOfCommandsThatReplyImmediately(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead, func(c *vegadb.Config) {
 		c.InMemory = false
 		c.DataDir = t.TempDir()
@@ -207,13 +207,13 @@ func TestConsole_IsServedOverHTTPSWithoutAClientCertificate(t *testing.T) {
 	}
 	secure := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
 	for start, want := range map[string]int{"https://rea:rea@": 200, "https://": 401, "http://rea:rea@": 400} {
-		answer, err := secure.Get(start + b.node.AdminAddr() + "/console/live")
+		response, err := secure.Get(start + b.node.AdminAddr() + "/console/live")
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer.Body.Close()
-		if answer.StatusCode != want {
-			t.Errorf("GET with the URL prefix %s: status %d, want %d", start, answer.StatusCode, want)
+		response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("GET with the URL prefix %s: status %d, want %d", start, response.StatusCode, want)
 		}
 	}
 }

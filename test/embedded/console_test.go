@@ -96,16 +96,16 @@ func (b *browser) send(method, path, body string, headers ...string) (int, strin
 	for i := 0; i+1 < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	answer, err := b.client().Do(r)
+	response, err := b.client().Do(r)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		b.t.Fatal(err)
 	}
-	return answer.StatusCode, string(text)
+	return response.StatusCode, string(text)
 }
 
 // run executes a command and returns its reply as text.
@@ -142,17 +142,17 @@ func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 	}
 	r, _ := http.NewRequest("GET", "http://"+b.node.AdminAddr()+"/", nil)
 	r.SetBasicAuth("rea", "rea")
-	answer, err := b.client().Do(r)
+	response, err := b.client().Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer.Body.Close()
-	if policy := answer.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
+	response.Body.Close()
+	if policy := response.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
 		t.Errorf("Content-Security-Policy = %s, want default-src 'none' and nothing unsafe", policy)
 	}
 }
 
-func TestConsole_CommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
+func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *testing.T) {
 	t.Parallel()
 	const noPerm, readOnly = "(error) NOPERM", "(error) the console only reads"
 	for _, c := range []struct{ access, user, line, want string }{
@@ -206,7 +206,7 @@ func TestConsole_OnlyTheClientPortCanAllowWrites(t *testing.T) {
 	}
 }
 
-func TestConsole_RequestsOfOtherPagesAreRefused(t *testing.T) {
+func TestConsole_RejectsCrossSiteRequests(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
 	const set = `{"line":"SET k v"}`
 	b.want(403, "POST", "/console/command", set, "Sec-Fetch-Site", "cross-site")
@@ -275,7 +275,7 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 	}
 }
 
-func TestConsole_LongKeysAreFoundInSmallerSteps(t *testing.T) {
+func TestConsole_LongKeysAreListedInSmallerPages(t *testing.T) {
 	const keys, length = 120, 50 << 10
 	b := startConsole(t, config.ConsoleWrite)
 	b.run(fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('SET', string.rep('k', %d) .. i, 'v') end" 0`, keys, length))
@@ -343,7 +343,7 @@ func TestConsole_PipelineReturnsRepliesAsJSON(t *testing.T) {
 	b.want(400, "POST", "/console/pipeline", pipeline(0, slices.Repeat([]string{"PING"}, 2001)...))
 }
 
-func TestConsole_PipelineWithACommandThatIsNotPermittedExecutesNone(t *testing.T) {
+func TestConsole_PipelineWithAForbiddenCommandExecutesNothing(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
 	b.as("wes").want(403, "POST", "/console/pipeline", pipeline(0, "SET k v", "FLUSHALL"))
 	b.as("shop").want(403, "POST", "/console/pipeline", pipeline(0, "AUTH ann ann", "SCAN 0"))
@@ -375,20 +375,20 @@ func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 	t.Parallel()
 	b := startConsole(t, config.ConsoleRead)
 	var live console.Live
-	for user, want := range map[string]console.Rights{
+	for user, want := range map[string]console.Permissions{
 		"ann": {User: "ann", Administrator: true, Read: true, Backup: true},
 		"rea": {User: "rea", Read: true},
 	} {
 		if err := json.Unmarshal([]byte(b.as(user).want(200, "GET", "/console/live", "")), &live); err != nil {
 			t.Fatal(err)
 		}
-		if live.Rights != want || live.State != "ready" || len(live.About) == 0 {
+		if live.Permissions != want || live.State != "ready" || len(live.About) == 0 {
 			t.Errorf("the live state is %+v, want a ready node with a description and the user's permissions", live)
 		}
 	}
 }
 
-func TestConsole_BackupOfTheConsoleIsAWholeBackup(t *testing.T) {
+func TestConsole_DownloadedBackupIsComplete(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	b.run("SET k v")
 	b.as("wes").want(403, "POST", "/console/backup", "")
@@ -411,7 +411,7 @@ func TestConsole_BackupOfTheConsoleIsAWholeBackup(t *testing.T) {
 	}
 }
 
-func TestConsole_AddressesAreLimited(t *testing.T) {
+func TestConsole_RateLimitsEachAddress(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := startConsole(t, config.ConsoleRead)
 		for range 1300 {
@@ -423,7 +423,7 @@ func TestConsole_AddressesAreLimited(t *testing.T) {
 	})
 }
 
-func TestConsole_ForStatisticsShowsNothingElse(t *testing.T) {
+func TestConsole_StatisticsOnlyModeShowsNothingElse(t *testing.T) {
 	b := startConsole(t, config.ConsoleNone)
 	b.want(200, "GET", "/console/live", "")
 	b.want(200, "GET", "/console/cluster", "")
@@ -435,7 +435,7 @@ func TestConsole_ForStatisticsShowsNothingElse(t *testing.T) {
 	b.want(403, "POST", "/console/backup", "")
 }
 
-func TestConsole_SaysThatANodeIsAlone(t *testing.T) {
+func TestConsole_ReportsAStandaloneNode(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	if got := b.want(200, "GET", "/console/cluster", ""); !strings.Contains(got, `"alone":true`) {
 		t.Errorf("/console/cluster = %s, want a standalone node", got)
@@ -446,7 +446,7 @@ func TestConsole_SaysThatANodeIsAlone(t *testing.T) {
 	b.want(200, "GET", "/console/activity", "")
 }
 
-func TestConsole_ShowsKeysThatCrossOnlyToUsersWithAllKeys(t *testing.T) {
+func TestConsole_ShowsCrossPartitionKeysOnlyToUnrestrictedUsers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		secret := filepath.Join(t.TempDir(), "secret")

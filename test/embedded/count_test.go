@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestCount_HasEachPartitionOnceDuringLeaderTransfers(t *testing.T) {
+func TestCount_CountsEachPartitionOnceDuringLeaderTransfers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const partitions, keys, transfers = 6, 48, 60

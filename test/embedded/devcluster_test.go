@@ -56,7 +56,7 @@ func TestDevCluster_ServesClientsFromEveryNode(t *testing.T) {
 	})
 }
 
-func TestReceipt_TellsWhatAWriteGot(t *testing.T) {
+func TestReceipt_ReportsTheGuaranteesAWriteReceived(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startDevCluster(t, 3)
@@ -83,7 +83,7 @@ func TestReceipt_TellsWhatAWriteGot(t *testing.T) {
 }
 
 // A node transfers its leadership before a graceful shutdown, so no request should fail.
-func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
+func TestRollingRestart_CausesNoFailedRequests(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startDevCluster(t, 3)

@@ -71,7 +71,7 @@ func keepWriting(t *testing.T, addr string, args ...any) *atomic.Int64 {
 // spin is a Lua fragment that busy-waits for ARGV[1] seconds.
 const spin = "local began = os.clock() while os.clock() - began < tonumber(ARGV[1]) do end "
 
-func TestEval_EndsBesideAStreamOfWritesToItsKeys(t *testing.T) {
+func TestEval_CompletesDespiteContinuousWritesToItsKeys(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
 		c := longTimeoutClient(t, addr)
@@ -123,7 +123,7 @@ func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
 	})
 }
 
-func TestEval_EndsIfItUsesOtherKeysInEachAttempt(t *testing.T) {
+func TestEval_CompletesIfEachAttemptUsesDifferentKeys(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
 		// Each attempt reads the key that the writers will change next, so reserving the keys of
@@ -139,7 +139,7 @@ func TestEval_EndsIfItUsesOtherKeysInEachAttempt(t *testing.T) {
 	})
 }
 
-func TestZUnionStore_EndsBesideWritesToItsSource(t *testing.T) {
+func TestZUnionStore_CompletesDespiteWritesToItsSource(t *testing.T) {
 	t.Parallel()
 	const members = 20_000
 	addr := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 12 }).Addr()
@@ -160,7 +160,7 @@ func TestZUnionStore_EndsBesideWritesToItsSource(t *testing.T) {
 	}
 }
 
-func TestEval_ThatIsShortPassesAnyNumberOfSlowOnes(t *testing.T) {
+func TestEval_ShortScriptOvertakesAnyNumberOfSlowOnes(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
 	c := longTimeoutClient(t, addr)
@@ -180,7 +180,7 @@ func TestEval_ThatIsShortPassesAnyNumberOfSlowOnes(t *testing.T) {
 	}
 }
 
-func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
+func TestEval_SlowScriptDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
 		c := longTimeoutClient(t, addr)
@@ -222,7 +222,7 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 	})
 }
 
-func TestEvalSha_InMultiAtAClientPortKnowsTheConnectionsScripts(t *testing.T) {
+func TestEvalSha_InMultiFindsScriptsSentEarlierOnTheConnection(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := longTimeoutClient(t, startThreeNodes(t, 6).Nodes()[0].Addr())
@@ -245,7 +245,7 @@ func TestEvalSha_InMultiAtAClientPortKnowsTheConnectionsScripts(t *testing.T) {
 	})
 }
 
-func TestBLPop_AtAClientPortLeavesTheLeadersQueueWithItsClient(t *testing.T) {
+func TestBLPop_UnblockedClientIsRemovedFromTheLeadersQueue(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startThreeNodes(t, 1).Nodes()

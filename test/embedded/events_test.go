@@ -106,7 +106,7 @@ func TestConfigSet_KeyspaceEventsReachASingleNodeBehindARouter(t *testing.T) {
 	dialRESP3(t, addr).WantWords("notify-keyspace-events lE", "CONFIG GET notify-keyspace-events")
 }
 
-func TestScan_DoesNotPayForOtherDatabases(t *testing.T) {
+func TestScan_IsNotSlowedByOtherDatabases(t *testing.T) {
 	testScanBesideALargeDatabase(t, vegadbtest.Start(t).Addr())
 }
 
@@ -139,7 +139,7 @@ func TestUnsubscribe_DeliversTheMessagesThatWereCounted(t *testing.T) {
 	c.WantMessages("subscribe news 1", "OK", "QUEUED", "QUEUED", "1 unsubscribe news 0", "message news y")
 }
 
-func TestClientKill_RemovesTheClientFromTheListAtOnce(t *testing.T) {
+func TestClientKill_RemovesTheClientFromTheListImmediately(t *testing.T) {
 	addr := vegadbtest.Start(t).Addr()
 	c := dialRESP3(t, addr)
 	for range 50 {

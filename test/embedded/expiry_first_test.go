@@ -16,7 +16,7 @@ import (
 
 // To make the expired keys hard to find, they are in a different partition and database from the
 // new writes, and are outnumbered by live keys.
-func TestMemoryLimit_ExpiredKeysGoBeforeAWriteIsRefusedOrAKeyIsEvicted(t *testing.T) {
+func TestMemoryLimit_RemovesExpiredKeysBeforeRejectingOrEvicting(t *testing.T) {
 	t.Parallel()
 	const (
 		expiring, live = 8, 500
@@ -74,7 +74,7 @@ func TestMemoryLimit_ExpiredKeysGoBeforeAWriteIsRefusedOrAKeyIsEvicted(t *testin
 	}
 }
 
-func TestMemoryLimit_RefusesWritesAlthoughAFewKeysExpireAllTheTime(t *testing.T) {
+func TestMemoryLimit_RejectsWritesPromptlyWhileAFewKeysKeepExpiring(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		addr := inprocess.OneServer(t, 1)

@@ -56,7 +56,7 @@ func listen(t *testing.T, addr, classes string) (events func() map[string]string
 	}
 }
 
-func TestKeyspaceEvents_AKeyExpiresExactlyOnceWhoeverFindsIt(t *testing.T) {
+func TestKeyspaceEvents_AKeyExpiresExactlyOnceWhicheverCommandFindsIt(t *testing.T) {
 	const script = "EVAL %q 1 KEY"
 	// Each command maps to the events expected after "expired".
 	writes := map[string]string{

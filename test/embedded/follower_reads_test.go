@@ -28,7 +28,7 @@ func readsAtFollowers(nodes ...*vegadb.Node) (n uint64) {
 }
 
 // findFollower returns the index of a node that does not lead the cluster's only partition.
-func followerOfOnly(t *testing.T, cluster *vegadb.DevCluster) int {
+func findFollower(t *testing.T, cluster *vegadb.DevCluster) int {
 	for i, addr := range cluster.RedisClusterAddrs() {
 		if reply := resptest.Dial(t, addr).Do("GET k"); strings.HasPrefix(reply, "-MOVED") {
 			return i
@@ -38,7 +38,7 @@ func followerOfOnly(t *testing.T, cluster *vegadb.DevCluster) int {
 	return 0
 }
 
-func TestFollowerRead_SeesEachWriteAlsoAfterASplitAndAFailover(t *testing.T) {
+func TestFollowerRead_SeesEachWriteEvenAfterASplitAndAFailover(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 2)
@@ -79,7 +79,7 @@ func TestFollowerRead_SeesEachWriteAlsoAfterASplitAndAFailover(t *testing.T) {
 	})
 }
 
-func TestFollowerRead_KeysExpireByTheClockOfTheLeader(t *testing.T) {
+func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		offsets := map[string]*atomic.Int64{"node1": {}, "node2": {}, "node3": {}}
@@ -92,7 +92,7 @@ func TestFollowerRead_KeysExpireByTheClockOfTheLeader(t *testing.T) {
 				o.Elapsed = func() time.Duration { return time.Since(began) }
 			}}
 		})
-		i := followerOfOnly(t, cluster)
+		i := findFollower(t, cluster)
 		follower := cluster.Nodes()[i]
 		offset := offsets[fmt.Sprint("node", i+1)]
 		c := resptest.Dial(t, follower.Addr())
@@ -120,7 +120,7 @@ func TestFollowerRead_IsForwardedIfTheLeaderMustSeeIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
-		follower := cluster.Nodes()[followerOfOnly(t, cluster)]
+		follower := cluster.Nodes()[findFollower(t, cluster)]
 		c := resptest.Dial(t, follower.Addr())
 		c.Want("+OK", "SET k v")
 		for _, step := range []struct {

@@ -18,7 +18,7 @@ import (
 )
 
 // answerLibrary returns the source of a library with one function, named answer, that returns n.
-func answer(n int) string {
+func answerLibrary(n int) string {
 	return fmt.Sprintf("#!lua name=test\nredis.register_function{function_name='answer', flags={'no-writes'}, callback=function() return %d end}", n)
 }
 
@@ -42,7 +42,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 		for range 3 {
 			for _, load := range ports {
 				n++
-				if name, err := load.FunctionLoadReplace(ctx, answer(n)).Result(); name != "test" || err != nil {
+				if name, err := load.FunctionLoadReplace(ctx, answerLibrary(n)).Result(); name != "test" || err != nil {
 					t.Fatalf("FUNCTION LOAD REPLACE = %q, %v; want test", name, err)
 				}
 				for i, call := range ports {
@@ -62,7 +62,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 		const repeats = 30
 		before := epoch()
 		for i := range repeats {
-			if err := ports[i%len(ports)].FunctionLoadReplace(ctx, answer(n)).Err(); err != nil {
+			if err := ports[i%len(ports)].FunctionLoadReplace(ctx, answerLibrary(n)).Err(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -84,7 +84,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		n++
-		if err := ports[0].FunctionLoadReplace(ctx, answer(n)).Err(); err != nil {
+		if err := ports[0].FunctionLoadReplace(ctx, answerLibrary(n)).Err(); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := cluster.Restart(2); err != nil {
@@ -104,7 +104,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 // Redis Cluster clients send a FUNCTION command to every node. VegaDB's libraries are cluster-wide,
 // so the Redis Cluster port must accept a change that has already been made. The client port
 // rejects it, as a single Redis server would.
-func TestFunctions_ClusterClientMayRepeatAChangeAtEachNode(t *testing.T) {
+func TestFunctions_ClusterClientMaySendAChangeToEveryNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startUnreplicated(t).Nodes()
@@ -122,8 +122,8 @@ func TestFunctions_ClusterClientMayRepeatAChangeAtEachNode(t *testing.T) {
 				t.Errorf("sending FUNCTION %q again to the client port succeeded, want an error", args[1])
 			}
 		}
-		change("FUNCTION", "LOAD", answer(1))
-		if second.FunctionLoad(t.Context(), answer(2)).Err() == nil {
+		change("FUNCTION", "LOAD", answerLibrary(1))
+		if second.FunctionLoad(t.Context(), answerLibrary(2)).Err() == nil {
 			t.Error("FUNCTION LOAD with different code replaced the library, want an error")
 		}
 		dump := plain.FunctionDump(t.Context()).Val()
@@ -153,7 +153,7 @@ func TestFunctions_SurviveARestart(t *testing.T) {
 						t.Errorf("after restart %d, FCALL = %d, %v; want %d", start, got, err, start)
 					}
 				}
-				if err := c.FunctionLoadReplace(ctx, answer(start+1)).Err(); err != nil {
+				if err := c.FunctionLoadReplace(ctx, answerLibrary(start+1)).Err(); err != nil {
 					t.Error(err)
 				}
 				if start%2 == 1 {

@@ -106,7 +106,7 @@ func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 }
 
 // The keys a and b are in different halves of the slot range, so a split would separate them.
-func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
+func TestGrowth_PartitionIsNotSplitIfRequestsWouldCrossTheSplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		// With such a long period, every request stays counted and the observation never finishes.
@@ -146,7 +146,7 @@ func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
 }
 
 // Package test/programs runs the same scenario with popular client libraries.
-func TestGrowth_OneConnectionOutlastsNewNodesASplitAndADrain(t *testing.T) {
+func TestGrowth_ConnectionSurvivesNewNodesASplitAndADrain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		g := startGrowing(t, 1, time.Hour)

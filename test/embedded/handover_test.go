@@ -168,7 +168,7 @@ func TestPipeline_RunsUpToABlockingCommandAfterItsClientHasClosed(t *testing.T) 
 	})
 }
 
-func TestBLPop_OfVeryManyKeysIsSeveralShortWrites(t *testing.T) {
+func TestBLPop_WithVeryManyKeysRunsAsSeveralShortWrites(t *testing.T) {
 	t.Parallel()
 	keys := newManyKeys(5000, "{many}")
 	for _, port := range []string{"own client port", "other client port"} {

@@ -151,7 +151,7 @@ func (m *machines) setLink(a, b string, p simnet.Path) {
 
 func (m *machines) status(i int) *wire.ClusterStatus { return m.nodes[i].ClusterStatus(m.t.Context()) }
 
-func (m *machines) health(i int) string { return new(status.Judge(m.status(i))).Line() }
+func (m *machines) health(i int) string { return new(status.Evaluate(m.status(i))).Line() }
 
 // leaders returns the name and term of each partition's leader, as seen by node i.
 func (m *machines) leaders(i int) (names []string) {
@@ -190,7 +190,7 @@ const (
 	libraryWithOne = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
 )
 
-func TestForming_ClusterTakesNoWriteUntilItSurvivesTheLossOfANode(t *testing.T) {
+func TestForming_ClusterRejectsWritesUntilItCanSurviveTheLossOfANode(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		// The third node responds while the founding node looks for its peers, but then fails
 		// before joining, because its partition count is different.
@@ -279,7 +279,7 @@ func TestImport_WorksWhenAllNodesStartWithTheSameCommand(t *testing.T) {
 	})
 }
 
-func TestRecover_LowersMinReplicasAndSaysSo(t *testing.T) {
+func TestRecover_LowersMinReplicasAndReportsIt(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
 		for i := range m.nodes {
@@ -405,7 +405,7 @@ func TestBrokenLink_LeadersMoveToTheNodeThatEveryoneReachesAndStay(t *testing.T)
 	}
 }
 
-func TestBrokenLink_NodeIsNotReadyWhileALeaderIsBeyondIt(t *testing.T) {
+func TestBrokenLink_NodeIsNotReadyWhileItCannotReachALeader(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) {
 			c.Replicas = 1 // so that no leader can move
@@ -422,7 +422,7 @@ func TestBrokenLink_NodeIsNotReadyWhileALeaderIsBeyondIt(t *testing.T) {
 	})
 }
 
-func TestReady_DeadLeaderMakesNoOtherNodeOrRouterUnready(t *testing.T) {
+func TestReady_OtherNodesAndRoutersStayReadyWhenALeaderDies(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) {
 			c.Replicas = 1 // so that the dead node's partition stays unavailable
@@ -449,7 +449,7 @@ func TestReady_DeadLeaderMakesNoOtherNodeOrRouterUnready(t *testing.T) {
 	})
 }
 
-func TestReady_RouterThatIsCutFromALeaderIsNotReady(t *testing.T) {
+func TestReady_RouterThatCannotReachALeaderIsNotReady(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
 		router := m.startRouter()
@@ -466,7 +466,7 @@ func TestReady_RouterThatIsCutFromALeaderIsNotReady(t *testing.T) {
 	})
 }
 
-func TestBroadcast_ReadsOutlastAMachineThatFallsSilent(t *testing.T) {
+func TestBroadcast_ReadsSucceedDespiteAnUnreachableNode(t *testing.T) {
 	for silent := range 3 {
 		t.Run(fmt.Sprint(silent), func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
@@ -514,7 +514,7 @@ func TestBroadcast_ReadsDoNotWaitForANodeToLoad(t *testing.T) {
 	})
 }
 
-func TestBroadcast_NamesARouterThatIsCutFromTheNode(t *testing.T) {
+func TestBroadcast_ErrorNamesAnUnreachableRouter(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
 		m.startRouter()

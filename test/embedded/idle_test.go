@@ -78,7 +78,7 @@ func exampleRequests(t *testing.T) (all [][]string) {
 
 // Every key holds a string, so most commands fail. As in Redis, a failed command still counts as an
 // access.
-func TestIdleTime_IsResetByAllCommandsButThoseThatInspectAKey(t *testing.T) {
+func TestIdleTime_IsResetByAllCommandsExceptKeyInspection(t *testing.T) {
 	t.Parallel()
 	inspecting := strings.Fields("EXISTS TYPE TTL PTTL EXPIRETIME PEXPIRETIME OBJECT MEMORY")
 	bubble.Test(t, func(t *testing.T) {
@@ -180,7 +180,7 @@ func TestIdleTime_CountsTheReadsAtEveryNodeAndRouter(t *testing.T) {
 	})
 }
 
-func TestIdleTime_StartsAgainWhenALeaderMayHaveMissedReads(t *testing.T) {
+func TestIdleTime_RestartsWhenALeaderMayHaveMissedReads(t *testing.T) {
 	withPool(t, func(p *pool) {
 		keepLeadersSpread(p.t, p.DevCluster)
 		keys := []string{"a", "b", "c"} // one in each partition

@@ -67,7 +67,7 @@ func (s *queueServer) entriesOf(work func()) uint64 {
 	return count() - before
 }
 
-func TestBlockingPop_ThatFindsNothingIsNotLogged(t *testing.T) {
+func TestBlockingPop_IsNotLoggedIfItFindsNothing(t *testing.T) {
 	keys := strings.NewReplacer("@a", keyInPartition("a", 1), "@b", keyInPartition("b", 2),
 		"@s", keyInPartition("s", 3), "@t", keyInPartition("t", 4))
 	onQueueServers(t, func(t *testing.T, s *queueServer) {
@@ -114,7 +114,7 @@ func TestBlockingPop_ThatFindsNothingIsNotLogged(t *testing.T) {
 
 // When an idle worker sends its next command, the server skips the first attempt and starts with
 // the long poll. The poll must detect every change that the attempt would have detected.
-func TestBlockingPop_OfAnIdleWorkerSeesWhatHasChanged(t *testing.T) {
+func TestBlockingPop_IdleWorkerSeesChangesBetweenPolls(t *testing.T) {
 	onQueueServers(t, func(t *testing.T, s *queueServer) {
 		other := dialRESP3(t, s.addrs[0])
 		for _, addr := range s.addrs {

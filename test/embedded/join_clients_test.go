@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestJoin_ClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) {
+func TestJoin_ClientBlockedBeforeTheJoinIsStillWoken(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.Partitions = 1 })

@@ -42,7 +42,7 @@ func onDisk(dir, join string) func(*vegadb.Config) {
 
 // startError starts a node that is expected to fail within a few seconds, and returns the error
 // message.
-func refused(t *testing.T, options ...func(*vegadb.Config)) string {
+func startError(t *testing.T, options ...func(*vegadb.Config)) string {
 	t.Helper()
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr = "127.0.0.1:0"
@@ -63,7 +63,7 @@ func refused(t *testing.T, options ...func(*vegadb.Config)) string {
 	return err.Error()
 }
 
-func mustSay(t *testing.T, what, said string, words ...string) {
+func wantErrorText(t *testing.T, what, said string, words ...string) {
 	t.Helper()
 	for _, word := range words {
 		if !strings.Contains(said, word) {
@@ -72,22 +72,22 @@ func mustSay(t *testing.T, what, said string, words ...string) {
 	}
 }
 
-func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
+func TestJoin_RejectionsExplainTheReason(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.AdminAddr = "127.0.0.1:0" })
 
 		other := t.TempDir()
 		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "")))
-		mustSay(t, "a node of another cluster", refused(t, onDisk(other, first.PeerAddr())), "belongs to cluster", "remove --join")
+		wantErrorText(t, "a node of another cluster", startError(t, onDisk(other, first.PeerAddr())), "belongs to cluster", "remove --join")
 		// An existing node starts even if its seeds are unreachable.
 		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "127.0.0.1:1")))
 
-		mustSay(t, "a different number of partitions", refused(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
+		wantErrorText(t, "a different number of partitions", startError(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
 			fmt.Sprint(first.Facts().Node.Partitions)+" partitions", "leave --partitions out")
-		mustSay(t, "a client port for a seed", refused(t, onDisk(t.TempDir(), first.Addr())), first.Addr()+" is no node's peer port", "a port for clients answers there", "8344")
-		mustSay(t, "an admin port for a seed", refused(t, onDisk(t.TempDir(), first.AdminAddr())), first.AdminAddr()+" is no node's peer port", "HTTP answers there", "8344")
-		mustSay(t, "an in-memory node", refused(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
+		wantErrorText(t, "a client port for a seed", startError(t, onDisk(t.TempDir(), first.Addr())), first.Addr()+" is no node's peer port", "a port for clients answers there", "8344")
+		wantErrorText(t, "an admin port for a seed", startError(t, onDisk(t.TempDir(), first.AdminAddr())), first.AdminAddr()+" is no node's peer port", "HTTP answers there", "8344")
+		wantErrorText(t, "an in-memory node", startError(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
 
 		// A node started on a copy of a member's data directory has the same identity as that
 		// member.
@@ -170,11 +170,11 @@ func TestJoin_NodeWhoseDiskWasWipedDoesNotStartUnderItsOldIdentity(t *testing.T)
 				t.Fatal(err)
 			}
 		}
-		mustSay(t, "a wiped node", refused(t, onDisk(dir, first.PeerAddr())), "the log is missing", "--join")
+		wantErrorText(t, "a wiped node", startError(t, onDisk(dir, first.PeerAddr())), "the log is missing", "--join")
 	})
 }
 
-func TestPeers_ProveWhoTheyAreByCertificate(t *testing.T) {
+func TestPeers_AuthenticateWithCertificates(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ca := t.TempDir()
@@ -194,7 +194,7 @@ func TestPeers_ProveWhoTheyAreByCertificate(t *testing.T) {
 		if second.Facts().Node.ClusterID != first.Facts().Node.ClusterID {
 			t.Error("the second node has a different cluster ID, want it to join the first node's cluster")
 		}
-		mustSay(t, "an untrusted certificate", refused(t, onDisk(t.TempDir(), first.PeerAddr()), with(strangeCert, strangeKey, strangeCert)),
+		wantErrorText(t, "an untrusted certificate", startError(t, onDisk(t.TempDir(), first.PeerAddr()), with(strangeCert, strangeKey, strangeCert)),
 			"cannot join a cluster", "certificate")
 	})
 }
@@ -227,7 +227,7 @@ func TestJoin_NodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
 
 // Two of three nodes restart, one of them on a new address. The other can learn that address only
 // from the moved node itself.
-func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing.T) {
+func TestJoin_MovedNodeAnnouncesItsAddressToAPeerThatCannotReachIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}

@@ -79,7 +79,7 @@ func TestJSON_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	})
 }
 
-func TestJSON_IsImportedFromAFileOfRedis(t *testing.T) {
+func TestJSON_IsImportedFromAnRDBFile(t *testing.T) {
 	t.Parallel()
 	var file bytes.Buffer
 	w := rdb.NewWriter(&file)

@@ -143,7 +143,7 @@ func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 
 // Each attempt of these scripts accesses a different first key, and may therefore run in a
 // different partition.
-func TestEval_WhoseFirstKeyVariesIsNotExecutedAgain(t *testing.T) {
+func TestEval_IsNotExecutedAgainIfItsFirstKeyVaries(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })

@@ -28,7 +28,7 @@ func allocatedBytes() int {
 
 // This test cannot run in parallel with others, because it measures the allocations of the whole
 // process.
-func TestLargeValues_MakeLittleGarbage(t *testing.T) {
+func TestLargeValues_CreateLittleGarbage(t *testing.T) {
 	const size = 200_000
 	set := []byte(resptest.Command("SET key", make([]byte, size)))
 	check := func(name string, allowed int, addrs ...string) {
@@ -82,14 +82,14 @@ func TestLargeValues_AnAnnouncedSizeAllocatesNothing(t *testing.T) {
 func TestLargeValues_NeverShowTheBytesOfAnotherRequest(t *testing.T) {
 	t.Parallel()
 	const rounds = 4
-	patient := func(c *vegadb.Config) {
+	longTimeout := func(c *vegadb.Config) {
 		c.Partitions = 2
 		c.ProxyTimeout = time.Minute
 	}
-	nodes := vegadbtest.StartCluster(t, 3, patient).Addrs()
+	nodes := vegadbtest.StartCluster(t, 3, longTimeout).Addrs()
 	addrs := append(nodes,
 		inprocess.StartRouter(t, nodes, func(r *config.Router) { r.RequestTimeout = time.Minute }).Addr(),
-		vegadbtest.Start(t, durable(t.TempDir(), "never"), patient).Addr())
+		vegadbtest.Start(t, durable(t.TempDir(), "never"), longTimeout).Addr())
 	var clients sync.WaitGroup
 	for id := range 2 * len(addrs) {
 		c := resptest.Dial(t, addrs[id/2])

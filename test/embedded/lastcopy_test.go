@@ -39,7 +39,7 @@ func contents(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
+func TestLastCopy_RecoversANewClusterFromOneNodesData(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cfg := vegadb.DefaultConfig()
@@ -158,7 +158,7 @@ func TestLastCopy_HasTheNewestUsersSettingsAndFunctions(t *testing.T) {
 func TestLastCopy_ExplainsWrongPathsAndCountsLikeDBSize(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		wantRefusal := func(text, to string, from ...string) {
+		wantError := func(text, to string, from ...string) {
 			t.Helper()
 			if _, err := recoverLastCopy(t, to, from...); err == nil || !strings.Contains(err.Error(), text) {
 				t.Errorf("recovering %s to %q returned %v, want an error containing %q", from, to, err, text)
@@ -168,10 +168,10 @@ func TestLastCopy_ExplainsWrongPathsAndCountsLikeDBSize(t *testing.T) {
 		dir := filepath.Join(parent, "node")
 		n := vegadbtest.Start(t, onDisk(dir, ""))
 		resptest.Dial(t, n.Addr(), "FT.CREATE books SCHEMA title TEXT", "HSET book title Emma").Close()
-		wantRefusal("stop all nodes", "", dir)
+		wantError("stop all nodes", "", dir)
 		vegadbtest.Stop(t, n)
 
-		wantRefusal("of each node", "", parent)
+		wantError("of each node", "", parent)
 		if report, err := recoverLastCopy(t, "", dir); err != nil || report.Keys != 1 {
 			t.Errorf("RecoverLastCopy = %+v, %v; want one key, without the index", report, err)
 		}
@@ -179,7 +179,7 @@ func TestLastCopy_ExplainsWrongPathsAndCountsLikeDBSize(t *testing.T) {
 		if err := os.Symlink(dir, link); err != nil {
 			t.Skip("symbolic links are not supported:", err)
 		}
-		wantRefusal("named twice", "", dir, link)
-		wantRefusal("must not change", filepath.Join(link, "new"), dir)
+		wantError("named twice", "", dir, link)
+		wantError("must not change", filepath.Join(link, "new"), dir)
 	})
 }

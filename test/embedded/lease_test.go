@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
+func TestLease_ServesAllReadsUnlessLinearizableIsRequested(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		strict := -1 // index of the node configured for linearizable reads
 		m.adjust = func(i int, c *vegadb.Config) {
@@ -88,7 +88,7 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 	})
 }
 
-func TestFollowerRead_HonorsTheSettingLocal(t *testing.T) {
+func TestFollowerRead_HonorsLocalReadConsistency(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1, func(c *vegadb.Config) { c.ReadConsistency = "local" })

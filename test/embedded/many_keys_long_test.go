@@ -32,9 +32,9 @@ func processTime() time.Duration {
 // manyKeyForms returns the different ways to send a command's large request. Each form is a
 // sequence of encoded commands.
 func manyKeyForms(spec *command.Spec, keys manyKeys) [][]string {
-	const mostWatched = 1<<16 - 1
+	const maxWatched = 1<<16 - 1
 	if spec.Name == "watch" {
-		keys.strings = keys.strings[:mostWatched]
+		keys.strings = keys.strings[:maxWatched]
 	}
 	request := keys.request(spec)
 	line := resptest.Inline
@@ -59,7 +59,7 @@ func manyKeyForms(spec *command.Spec, keys manyKeys) [][]string {
 
 // dialSlow returns a client with a long timeout, because these requests can be slow on a busy
 // machine.
-func dialPatient(t *testing.T, addr string) *resptest.Client {
+func dialSlow(t *testing.T, addr string) *resptest.Client {
 	c := dialRESP3(t, addr)
 	c.Timeout = time.Hour
 	return c
@@ -70,10 +70,10 @@ func dialPatient(t *testing.T, addr string) *resptest.Client {
 func longestWait(t *testing.T, slow, other *resptest.Client, lines, writes []string) (longest, total time.Duration) {
 	runtime.GC()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // GC work would count as waiting
-	answered := make(chan struct{})
+	done := make(chan struct{})
 	start := processTime()
 	go func() {
-		defer close(answered)
+		defer close(done)
 		for _, line := range lines {
 			// In a cluster, a write of this size may be rejected, or may time out on a busy
 			// machine.
@@ -90,7 +90,7 @@ func longestWait(t *testing.T, slow, other *resptest.Client, lines, writes []str
 	}()
 	for i := 0; ; i++ {
 		select {
-		case <-answered:
+		case <-done:
 			return longest, processTime() - start
 		case <-time.After(time.Millisecond):
 		}
@@ -122,8 +122,8 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 		t.Run(setup.name, func(t *testing.T) {
 			addr := startPort(t, setup.kind, a)
 			keys := newManyKeys(keysPerRequest, setup.tags...)
-			slow := dialPatient(t, addr)
-			other := dialPatient(t, addr)
+			slow := dialSlow(t, addr)
+			other := dialSlow(t, addr)
 			slow.Want("+OK", "ACL SETUSER reader on nopass ~* +@read +eval")
 			keys.createGroup(slow)
 			for some := range slices.Chunk(keys.strings, 500) {
@@ -147,24 +147,24 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 // keys.
 func checkDelay(t *testing.T, slow, other *resptest.Client, form, writes []string, isWrite bool) {
 	const (
-		mostWait     = 80 * time.Millisecond
-		mostForWrite = keysPerRequest * 100 * time.Microsecond
+		maxWait      = 80 * time.Millisecond
+		maxWriteTime = keysPerRequest * 100 * time.Microsecond
 		samples      = 3 // noise only adds time, so use the best sample
 	)
 	if isWrite {
 		// Send PING instead of writes, which would cause conflicts and add the time of further
 		// attempts.
-		if _, total := longestWait(t, slow, other, form, []string{"PING"}); total > mostForWrite {
-			t.Errorf("the request took %v, want at most %v", total, mostForWrite)
+		if _, total := longestWait(t, slow, other, form, []string{"PING"}); total > maxWriteTime {
+			t.Errorf("the request took %v, want at most %v", total, maxWriteTime)
 		}
 		return
 	}
 	for range samples {
 		wait, total := longestWait(t, slow, other, form, writes)
 		t.Logf("the request took %v, and a write waited for %v", total, wait)
-		if wait <= mostWait {
+		if wait <= maxWait {
 			return
 		}
 	}
-	t.Errorf("every attempt delayed a write by more than %v", mostWait)
+	t.Errorf("every attempt delayed a write by more than %v", maxWait)
 }

@@ -167,7 +167,7 @@ func observeWaits(observe func(args [][]byte)) *command.Table {
 	return table
 }
 
-func TestManyKeys_OfABlockingCommandAreLockedInGroups(t *testing.T) {
+func TestManyKeys_AreLockedInGroupsByBlockingCommands(t *testing.T) {
 	t.Parallel()
 	keys := newManyKeys(3*command.KeysPerLock, "{many}")
 	for _, port := range []string{"many partitions", "own client port", "other client port", "router"} {
@@ -227,7 +227,7 @@ func TestManyKeys_MakeAReadSlowEvenIfItCountsNoWork(t *testing.T) {
 
 // A read of this many keys lets writers run while it is in progress. It must still see each write
 // either completely or not at all.
-func TestManyKeys_AreReadAtOneMoment(t *testing.T) {
+func TestManyKeys_AreReadAtomically(t *testing.T) {
 	t.Parallel()
 	const n = command.CheckpointSteps + 1
 	addr := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 }).Addr()

@@ -106,7 +106,7 @@ func limitMemory(t *testing.T, addr string) {
 	resptest.Dial(t, addr, fmt.Sprint("CONFIG SET maxmemory ", fillerBytes*9/10))
 }
 
-func TestMemoryLimit_SingleNodeDecidesAsRedis(t *testing.T) {
+func TestMemoryLimit_SingleNodeMatchesRedis(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
 	c := resptest.Dial(t, addr)
@@ -115,7 +115,7 @@ func TestMemoryLimit_SingleNodeDecidesAsRedis(t *testing.T) {
 	checkAtTheLimit(t, c)
 }
 
-func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
+func TestMemoryLimit_ClusterMatchesRedis(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })

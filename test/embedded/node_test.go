@@ -23,7 +23,7 @@ func redisClient(t *testing.T, n *vegadb.Node) *redis.Client {
 
 // If the configuration specifies 0 partitions, the node uses the number stored in its data
 // directory, and CONFIG GET must report that number.
-func TestNode_PartitionsShownAreThoseOfTheDirectory(t *testing.T) {
+func TestNode_ReportsThePartitionCountOfItsDataDirectory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		for _, tc := range []struct {

@@ -58,13 +58,13 @@ func (m *machines) overfill() {
 func (m *machines) wantProblem(text string) {
 	m.t.Helper()
 	time.Sleep(6 * time.Second)
-	h := status.Judge(m.status(0))
+	h := status.Evaluate(m.status(0))
 	if h.Verdict != status.Healthy || h.Passes() != (text == "") || !strings.Contains(h.Line(), text) {
 		m.t.Fatalf("the status is %q, want healthy with the problem %q", h.Line(), text)
 	}
 }
 
-func TestRefusedWrites_AreInTheStatusAndOnceInTheLog(t *testing.T) {
+func TestRejectedWrites_AppearInTheStatusAndOnceInTheLog(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
@@ -106,7 +106,7 @@ func TestRefusedWrites_AreInTheStatusAndOnceInTheLog(t *testing.T) {
 	}
 }
 
-func TestRefusedWrites_AdviceSparesASmallIndex(t *testing.T) {
+func TestRejectedWrites_AdviceDoesNotBlameASmallIndex(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) { c.MemoryLimit = 4 << 20 }
 		m.form()
@@ -116,7 +116,7 @@ func TestRefusedWrites_AdviceSparesASmallIndex(t *testing.T) {
 	})
 }
 
-func TestRefusedWrites_OtherNodesCanBeTheCause(t *testing.T) {
+func TestRejectedWrites_OtherNodesCanBeTheCause(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		count := m.logToFile(func(i int, c *vegadb.Config) {
 			if i == 2 {
@@ -146,7 +146,7 @@ func TestRefusedWrites_OtherNodesCanBeTheCause(t *testing.T) {
 	})
 }
 
-func TestSlowRequests_OfAllNodesAppearOnceWithTheirRuns(t *testing.T) {
+func TestSlowRequests_FromAllNodesAppearOnceWithTheirAttempts(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
 		db, err := client.Open(t.Context(), client.Options{Addresses: []string{addrOf(0)}, Dial: bubble.Dialer(t)})

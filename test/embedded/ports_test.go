@@ -39,7 +39,7 @@ func leaderOf(t *testing.T, cluster *vegadb.DevCluster, key string) int {
 
 // The keys b and f are in different slots, but in the same partition as long as there are at most
 // four partitions.
-func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
+func TestRedisClusterPort_RejectsCrossSlotRequestsAtAnyClusterSize(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
@@ -72,11 +72,11 @@ func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
 				c.WantWords(step[1], step[0])
 			}
 			const noCluster = `EVAL "#!lua flags=no-cluster\nreturn 1" 1 b`
-			mustSay(t, "no-cluster", c.Words(noCluster), "no-cluster")
-			mustSay(t, "HELLO", c.Words("HELLO 3"), "mode cluster")
-			mustSay(t, "INFO", c.Words("INFO"), "redis_mode:cluster", "cluster_enabled:1")
-			mustSay(t, "HELLO at addr", plain.Words("HELLO 3"), "mode standalone")
-			mustSay(t, "INFO at addr", plain.Words("INFO"), "redis_mode:standalone", "cluster_enabled:0")
+			wantErrorText(t, "no-cluster", c.Words(noCluster), "no-cluster")
+			wantErrorText(t, "HELLO", c.Words("HELLO 3"), "mode cluster")
+			wantErrorText(t, "INFO", c.Words("INFO"), "redis_mode:cluster", "cluster_enabled:1")
+			wantErrorText(t, "HELLO at addr", plain.Words("HELLO 3"), "mode standalone")
+			wantErrorText(t, "INFO at addr", plain.Words("INFO"), "redis_mode:standalone", "cluster_enabled:0")
 			plain.WantWords("1", noCluster)
 			plain.WantWords("databases 16", "CONFIG GET databases")
 			plain.WantWords("OK", "SELECT 15")
@@ -85,7 +85,7 @@ func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
 	})
 }
 
-func TestRedisClusterPort_RedirectsCommandsButNoTransaction(t *testing.T) {
+func TestRedisClusterPort_RedirectsCommandsButNotTransactions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 6)
@@ -168,23 +168,23 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 		if text := log.String(); strings.Count(text, `WARN msg="the Redis Cluster port stays closed`) != 1 {
 			t.Errorf("the log should warn exactly once that the port stays closed, got: %s", text)
 		}
-		mustSay(t, "a port in use", refused(t, at("127.0.0.2:7030", "127.0.0.1:7100")), "--redis-cluster-addr 127.0.0.1:7100")
-		mustSay(t, "an open port", refused(t, at("127.0.0.2:7030", "0.0.0.0:7101")), "redis-cluster-addr", "no password")
+		wantErrorText(t, "a port in use", startError(t, at("127.0.0.2:7030", "127.0.0.1:7100")), "--redis-cluster-addr 127.0.0.1:7100")
+		wantErrorText(t, "an open port", startError(t, at("127.0.0.2:7030", "0.0.0.0:7101")), "redis-cluster-addr", "no password")
 
 		node := vegadbtest.Start(t, func(c *vegadb.Config) { c.AdvertiseRedisClusterAddr = "db.example.com:1" })
-		mustSay(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).Words("CLUSTER SLOTS"),
+		wantErrorText(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).Words("CLUSTER SLOTS"),
 			"0 16383 db.example.com 1 ")
 	})
 }
 
-func TestAdvertiseAddr_IsNamedByASingleNode(t *testing.T) {
+func TestAdvertiseAddr_IsReportedByASingleNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		node := vegadbtest.Start(t, func(c *vegadb.Config) {
 			c.Addr = "127.0.0.1:7000"
 			c.AdvertiseAddr = "db.example.com:1"
 		})
-		mustSay(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).Words("CLUSTER SLOTS"),
+		wantErrorText(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).Words("CLUSTER SLOTS"),
 			"0 16383 db.example.com 7003 ")
 		for _, addr := range []string{node.Addr(), node.RedisClusterAddr()} {
 			dialRESP3(t, addr).WantWords("db.example.com 1", "SENTINEL get-master-addr-by-name mymaster")
@@ -192,7 +192,7 @@ func TestAdvertiseAddr_IsNamedByASingleNode(t *testing.T) {
 	})
 }
 
-func TestRedisClusterPort_NamesThePresentAddressesOfOtherNodes(t *testing.T) {
+func TestRedisClusterPort_ReportsTheCurrentAddressesOfOtherNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""))
@@ -219,7 +219,7 @@ func TestRedisClusterPort_NamesThePresentAddressesOfOtherNodes(t *testing.T) {
 	})
 }
 
-func TestRedisClusterPort_NeverNamesANodeThatLacksIt(t *testing.T) {
+func TestRedisClusterPort_OmitsNodesThatHaveItDisabled(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const keys = 60
@@ -249,7 +249,7 @@ func TestRedisClusterPort_NeverNamesANodeThatLacksIt(t *testing.T) {
 
 // Many tools search the INFO output for "name:" and use the first match. A VegaDB field whose name
 // ends with the name of a Redis field could be mistaken for that field.
-func TestInfo_NoFieldRepeatsOrHidesAFieldOfRedis(t *testing.T) {
+func TestInfo_FieldsAreUniqueAndDoNotShadowRedisFields(t *testing.T) {
 	// The file lists the fields of Redis 8.8 as a master, as a replica and in a cluster.
 	text, err := os.ReadFile("testdata/redis_info_fields.txt")
 	if err != nil {
@@ -261,7 +261,7 @@ func TestInfo_NoFieldRepeatsOrHidesAFieldOfRedis(t *testing.T) {
 		m.startRouter()
 		for _, addr := range []string{addrOf(0), routerAddr} {
 			info := resptest.Dial(t, addr, "DBSIZE").Do("INFO")
-			mustSay(t, "INFO", info, "\nused_memory_lua:", "\ntotal_system_memory:")
+			wantErrorText(t, "INFO", info, "\nused_memory_lua:", "\ntotal_system_memory:")
 			seen := map[string]bool{}
 			for _, match := range regexp.MustCompile(`(?m)^(\w+):`).FindAllStringSubmatch(info, -1) {
 				name := match[1]
@@ -422,7 +422,7 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 
 // The node remains the leader, so the new entry is the first event that the client sees after it
 // starts waiting.
-func TestXRead_ThatHasWaitedAtASingleNodeGetsTheNextEntryInTheCluster(t *testing.T) {
+func TestXRead_BlockedBeforeAJoinReceivesTheNextEntry(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		g := startGrowing(t, 1, time.Hour)
@@ -437,7 +437,7 @@ func TestXRead_ThatHasWaitedAtASingleNodeGetsTheNextEntryInTheCluster(t *testing
 	})
 }
 
-func TestEval_ThatWaitsInItsLaneWhenTheFirstPeerJoinsIsExecuted(t *testing.T) {
+func TestEval_QueuedScriptIsExecutedWhenTheFirstPeerJoins(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 1,

@@ -114,7 +114,7 @@ func TestProxy_SlowsDownAPipelineWhoseClientDoesNotRead(t *testing.T) {
 	})
 }
 
-func TestProxy_LetsNoWriteOvertakeAReadThatWaitsForTheClient(t *testing.T) {
+func TestProxy_WritesDoNotOvertakeAReadThatWaitsForTheClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, router := startWithLargeValues(t)

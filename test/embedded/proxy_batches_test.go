@@ -119,7 +119,7 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 	}
 }
 
-func TestPipeline_RequestThatFailsLeavesItsNeighboursAlone(t *testing.T) {
+func TestPipeline_FailedRequestDoesNotAffectItsNeighbors(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, spreadPartitions)
@@ -227,7 +227,7 @@ func readInStream(flags uint8) wire.Request {
 }
 
 // A proxy retries a read if the reply was lost in a failover.
-func TestStream_RepeatedReadGetsItsLargeReply(t *testing.T) {
+func TestStream_RetriedReadGetsItsLargeReply(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, spreadPartitions)
@@ -250,7 +250,7 @@ func TestStream_RepeatedReadGetsItsLargeReply(t *testing.T) {
 	})
 }
 
-func TestPipeline_LocalReadBehindAScriptNeedsNoLeader(t *testing.T) {
+func TestPipeline_LocalReadAfterAScriptDoesNotNeedALeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1, withoutProbes(t))

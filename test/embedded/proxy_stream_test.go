@@ -277,7 +277,7 @@ func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
 }
 
 // If the reply to a script is lost, a proxy retries the script outside its stream.
-func TestEvalRO_RepeatedAtTheCoordinatorFailsNoOtherRequest(t *testing.T) {
+func TestEvalRO_RetryAtTheCoordinatorDoesNotFailOtherRequests(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 2)
@@ -293,8 +293,8 @@ func TestEvalRO_RepeatedAtTheCoordinatorFailsNoOtherRequest(t *testing.T) {
 				t.Errorf("Forward returned %q, %v; want 1", reply.Body, err)
 			}
 		}
-		repeated := first
-		repeated.Flags = wire.FlagSession
+		retry := first
+		retry.Flags = wire.FlagSession
 		send(first)
 		c := longTimeoutClient(t, cluster.Addrs()[0])
 		var all sync.WaitGroup
@@ -308,7 +308,7 @@ func TestEvalRO_RepeatedAtTheCoordinatorFailsNoOtherRequest(t *testing.T) {
 			})
 		}
 		for range 5 {
-			send(repeated)
+			send(retry)
 		}
 		all.Wait()
 	})

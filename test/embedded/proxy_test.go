@@ -22,7 +22,7 @@ func startThreeNodes(t *testing.T, partitions int, options ...func(*vegadb.Confi
 	return vegadbtest.StartCluster(t, 3, options...)
 }
 
-func TestClientPort_EveryNodeAnswersForTheWholeCluster(t *testing.T) {
+func TestClientPort_EveryNodeServesTheWholeCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 6)

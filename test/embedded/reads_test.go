@@ -94,7 +94,7 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 	})
 }
 
-func TestReads_OfAPipelineShareARoundAndAreEachCounted(t *testing.T) {
+func TestReads_InAPipelineShareAReadRoundAndAreEachCounted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const partitions, keys = 6, 200
@@ -127,7 +127,7 @@ func TestReads_OfAPipelineShareARoundAndAreEachCounted(t *testing.T) {
 	})
 }
 
-func TestReads_OfAPipelineDoNotHoldTheirLargeRepliesTogether(t *testing.T) {
+func TestReads_InAPipelineDoNotBufferAllTheirLargeReplies(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const gets, size = 600, 64 << 10

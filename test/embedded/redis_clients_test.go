@@ -117,7 +117,7 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	}
 }
 
-func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
+func TestDurableNode_KeepsAllDataAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "never"} {
 		bubble.Run(t, policy, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 	}
 }
 
-func TestHTTP_OnTheClientPortIsCutOff(t *testing.T) {
+func TestHTTP_OnTheClientPortClosesTheConnection(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t)
 	conn, err := bubble.Dial(t, node.Addr())

@@ -185,7 +185,7 @@ func (r *revocations) hangDisk() {
 	time.Sleep(5 * time.Second)
 }
 
-func TestRevocation_EndsTheAdministrationThatWaitsAtACutOffNode(t *testing.T) {
+func TestRevocation_CancelsAdminCommandsWaitingOnAnIsolatedNode(t *testing.T) {
 	for name, tc := range map[string]struct {
 		user      string
 		diskHangs bool
@@ -263,7 +263,7 @@ func TestRevocation_HoldsWithoutAMajority(t *testing.T) {
 	})
 }
 
-func TestRevocation_RoutineChangesDisturbNobody(t *testing.T) {
+func TestRevocation_RoutineChangesDoNotDisturbClients(t *testing.T) {
 	withRevocations(t, func(t *testing.T, r *revocations) {
 		r.startRouter()
 		cache := r.logIn(routerAddr, "other", "HELLO 3", "CLIENT TRACKING on", "GET cached")
@@ -286,7 +286,7 @@ func TestRevocation_RoutineChangesDisturbNobody(t *testing.T) {
 	})
 }
 
-func TestRevocation_EndsABlockedCommandThatWaitsForALeader(t *testing.T) {
+func TestRevocation_CancelsABlockedCommandThatWaitsForALeader(t *testing.T) {
 	withRevocations(t, func(t *testing.T, r *revocations) {
 		r.startRouter()
 		leader := hostOf(r.leaderOfB())
@@ -305,7 +305,7 @@ func TestRevocation_EndsABlockedCommandThatWaitsForALeader(t *testing.T) {
 	})
 }
 
-func TestRevocation_OutranksUsersThatTheLogHasLost(t *testing.T) {
+func TestRevocation_OverridesAUserUpdateThatTheLogHasLost(t *testing.T) {
 	withRevocations(t, func(t *testing.T, r *revocations) {
 		lost := r.users.Newest()
 		lost.Revision += 3

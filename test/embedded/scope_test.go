@@ -179,7 +179,7 @@ var provenElsewhere = map[string]string{
 }
 
 // rejectedByRouters lists the commands that only a node can execute.
-const refusedByRouters = "save bgsave bgrewriteaof lastsave acl|setuser acl|deluser acl|save acl|load " +
+const rejectedByRouters = "save bgsave bgrewriteaof lastsave acl|setuser acl|deluser acl|save acl|load " +
 	"cluster|slot-stats sentinel|failover sync shutdown"
 
 func TestScope_IsDeclaredForEveryCommandWithoutKeys(t *testing.T) {
@@ -259,7 +259,7 @@ func (p *pool) reach(probe scopeProbe, at int) command.Scope {
 	return command.Scope(fmt.Sprintf("none: the replies changed from %q to %q", before, after))
 }
 
-func TestScope_IsAsFarAsAChangeReaches(t *testing.T) {
+func TestScope_MatchesWhereAChangeIsVisible(t *testing.T) {
 	withPool(t, func(p *pool) {
 		for _, probe := range scopeProbes {
 			for at := range poolNodes + 1 {
@@ -327,8 +327,8 @@ func TestScope_OnlyCommandsAboutTheNodeDependOnTheServer(t *testing.T) {
 				if strings.Contains(reply, "wrong number of arguments") && name != "sync" {
 					p.t.Fatalf("%s needs exampleArguments", name)
 				}
-				refused := slices.Contains(strings.Fields(refusedByRouters), name)
-				if i < poolNodes || !refused {
+				rejected := slices.Contains(strings.Fields(rejectedByRouters), name)
+				if i < poolNodes || !rejected {
 					replies = append(replies, reply)
 				}
 			}
@@ -369,7 +369,7 @@ func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
 }
 
 // An RQ worker calls CLIENT LIST at startup and exits if the call fails.
-func TestBroadcast_ReadsOutlastTheFailureOfAnyNode(t *testing.T) {
+func TestBroadcast_ReadsSurviveTheFailureOfAnyNode(t *testing.T) {
 	for failed := range poolNodes {
 		t.Run(strconv.Itoa(failed), func(t *testing.T) {
 			withPool(t, func(p *pool) {
@@ -387,7 +387,7 @@ func TestBroadcast_ReadsOutlastTheFailureOfAnyNode(t *testing.T) {
 	}
 }
 
-func TestClientKill_EndsAUsersConnectionsEverywhere(t *testing.T) {
+func TestClientKill_ClosesAUsersConnectionsEverywhere(t *testing.T) {
 	withPool(t, func(p *pool) {
 		dialRESP3(p.t, p.addrs[0], "ACL SETUSER shop on >a ~* +@all -@admin")
 		time.Sleep(time.Second)
@@ -483,7 +483,7 @@ func TestClientPause_StopsWritesAtEveryNodeAndRouter(t *testing.T) {
 	})
 }
 
-func TestClientID_IsUniqueAndNeverRedirectsToAStranger(t *testing.T) {
+func TestClientID_IsUniqueAndNeverRedirectsToTheWrongClient(t *testing.T) {
 	withPool(t, func(p *pool) {
 		seen := map[string]bool{}
 		for at, c := range slices.Concat(p.dialAll(), p.dialAll()) {
@@ -567,7 +567,7 @@ func TestScriptLoad_ReachesNodesThatAreDownOrRestartOrJoin(t *testing.T) {
 	})
 }
 
-func TestScriptLoad_OfAScriptThatIsTooLargeToStoreReachesAllCaches(t *testing.T) {
+func TestScriptLoad_ScriptTooLargeToStoreReachesAllCaches(t *testing.T) {
 	withPool(t, func(p *pool) {
 		source := "return 1 --" + strings.Repeat("x", 1<<20)
 		resptest.Dial(p.t, p.addrs[0]).Want(script.Digest(source), "SCRIPT LOAD", source)

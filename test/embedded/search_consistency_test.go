@@ -68,11 +68,11 @@ const (
 	createNumbers = "FT.CREATE numbers PREFIX 1 doc: SCHEMA n NUMERIC t TEXT"
 	// longTimeoutArg is appended to a search so that it does not fail when an election or a
 	// conflict happens to take a long time.
-	patiently    = " TIMEOUT 60000"
-	countNumbers = "FT.SEARCH numbers * LIMIT 0 0" + patiently
+	longTimeoutArg = " TIMEOUT 60000"
+	countNumbers   = "FT.SEARCH numbers * LIMIT 0 0" + longTimeoutArg
 )
 
-func TestSearch_SeesEachWriteAlsoAfterASplitAFailoverAndARestart(t *testing.T) {
+func TestSearch_SeesEachWriteEvenAfterASplitAFailoverAndARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 2)
@@ -92,7 +92,7 @@ func TestSearch_SeesEachWriteAlsoAfterASplitAFailoverAndARestart(t *testing.T) {
 				nodes[0].expect("1", "HSET doc:%d n %d", i, written)
 				for _, node := range nodes {
 					node.expect(fmt.Sprintf("[1 doc:%d [n %d]]", i, written),
-						"FT.SEARCH numbers @n:[%d,+inf]"+patiently, written)
+						"FT.SEARCH numbers @n:[%d,+inf]"+longTimeoutArg, written)
 					node.expect(fmt.Sprintf("[%d]", min(written, keys)), countNumbers)
 				}
 			}
@@ -157,7 +157,7 @@ func TestSearch_NamesTheRequestTimeoutOfARouter(t *testing.T) {
 	router := inprocess.StartRouter(t, []string{node}, func(r *config.Router) {
 		r.RequestTimeout = 300 * time.Millisecond
 	})
-	endless := "FT.AGGREGATE numbers * APPLY split(@t) AS l GROUPBY 30" + strings.Repeat(" @l", 30) + patiently
+	endless := "FT.AGGREGATE numbers * APPLY split(@t) AS l GROUPBY 30" + strings.Repeat(" @l", 30) + longTimeoutArg
 	if reply := resptest.Dial(t, router.Addr()).Do(endless); !strings.Contains(reply, "request-timeout") {
 		t.Errorf("a query that outlasts request-timeout returned %s, want an error that names the setting", reply)
 	}
@@ -202,13 +202,13 @@ func TestSearch_SeesWholeTransactionsAcrossPartitions(t *testing.T) {
 			}
 			for i := 0; i < 30 || transfers.Load() < 100; i++ {
 				searchers[i%nodes].expect("[1 [sum 1200]]",
-					"FT.AGGREGATE numbers * GROUPBY 0 REDUCE SUM 1 @n AS sum"+patiently)
+					"FT.AGGREGATE numbers * GROUPBY 0 REDUCE SUM 1 @n AS sum"+longTimeoutArg)
 			}
 		})
 	}
 }
 
-func TestSearch_AnswersAsOneNodeWithMoreNodesThanReplicas(t *testing.T) {
+func TestSearch_MatchesASingleNodeWithMoreNodesThanReplicas(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 5, func(c *vegadb.Config) { c.Partitions = 6 })
@@ -254,7 +254,7 @@ func TestSearch_AnswersAsOneNodeWithMoreNodesThanReplicas(t *testing.T) {
 	})
 }
 
-func TestSearch_HidesWhatHasExpiredByTheClockOfTheLeader(t *testing.T) {
+func TestSearch_HidesDataThatHasExpiredByTheLeadersClock(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		offsets := map[string]*atomic.Int64{"node1": {}, "node2": {}, "node3": {}}
@@ -267,7 +267,7 @@ func TestSearch_HidesWhatHasExpiredByTheClockOfTheLeader(t *testing.T) {
 				o.Elapsed = func() time.Duration { return time.Since(started) }
 			}}
 		})
-		i := followerOfOnly(t, cluster)
+		i := findFollower(t, cluster)
 		c := newSearcher(t, cluster.Addrs()[i], 0)
 		c.expect("OK", createNumbers)
 		for _, key := range []string{"key", "field", "last", "stays"} {

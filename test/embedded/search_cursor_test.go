@@ -78,7 +78,7 @@ func expectPage(c *resptest.Client, line string, want ...string) (next string) {
 	return next
 }
 
-func TestSearchCursor_GivesTheRowsOfOneReplyAtAnyNodeAndRouter(t *testing.T) {
+func TestSearchCursor_ReturnsTheSameRowsAsOneReplyThroughAnyServer(t *testing.T) {
 	withPool(t, func(p *pool) {
 		all := p.dialAll()
 		createItems(all[0])
@@ -141,12 +141,12 @@ func TestSearchCursor_BelongsToItsUserAndExpires(t *testing.T) {
 	})
 }
 
-func TestSearchCursor_EndsWithItsNode(t *testing.T) {
+func TestSearchCursor_IsLostWhenItsNodeStops(t *testing.T) {
 	withPool(t, func(p *pool) {
 		all := p.dialAll()
 		createItems(all[0])
 		lost := expectPage(all[0], exportItems, "b0/0", "b1/1")
-		kept := expectPage(all[1], exportItems+patiently, "b0/0", "b1/1")
+		kept := expectPage(all[1], exportItems+longTimeoutArg, "b0/0", "b1/1")
 		p.must(p.Stop(p.t.Context(), 0))
 		expectAll(all[2], lost, "~Cursor not found")
 		expectPage(all[2], kept, "b2/2", "b3/3")

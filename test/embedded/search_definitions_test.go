@@ -84,7 +84,7 @@ func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
 
 // Index definitions are stored under a reserved key. That key must not appear in listings, counts,
 // keyspace events or watches, and SORT must not be able to read it.
-func TestDefinitions_NeverShow(t *testing.T) {
+func TestDefinitions_AreHiddenFromClients(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
 		c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events KAmn")
 		events := dialRESP3(t, addr)
@@ -162,7 +162,7 @@ func TestDefinitions_OnlyAnAdministratorCanNameTheirKey(t *testing.T) {
 	})
 }
 
-func TestDefinitions_NeedTheRightToReadTheWholePrefix(t *testing.T) {
+func TestDefinitions_RequirePermissionToReadTheWholePrefix(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
 		dialRESP3(t, node, "ACL SETUSER app on >a %R~doc:* ~own:* db=0 +@search +select",
 			createIndex, "FT.CREATE wide PREFIX 2 doc: do SCHEMA n NUMERIC")
@@ -192,7 +192,7 @@ func TestDropIndex_DeletesOnlyTheDocumentsWithDD(t *testing.T) {
 	})
 }
 
-func TestDefinitions_LeaveAnOrdinaryKeyOfTheirNameAlone(t *testing.T) {
+func TestDefinitions_DoNotOverwriteAnOrdinaryKeyWithTheSameName(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
 		c := dialRESP3(t, addr)
 		for _, key := range []string{database.IndexTag, database.IndexKeyName} {
@@ -207,7 +207,7 @@ func TestDefinitions_LeaveAnOrdinaryKeyOfTheirNameAlone(t *testing.T) {
 	})
 }
 
-func TestDefinitions_LeaveAnOrdinaryKeyToEveryUserWithItsPattern(t *testing.T) {
+func TestDefinitions_DoNotRestrictAccessToAnOrdinaryKey(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
 		const key = database.IndexTag
 		admin := dialRESP3(t, node, "ACL SETUSER app on >a ~* +@all -@admin", "SET "+key+" old")
@@ -272,7 +272,7 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 	})
 }
 
-func TestDefinitions_ARepeatedCreateWritesNoLogEntry(t *testing.T) {
+func TestDefinitions_DuplicateCreateIsNotLogged(t *testing.T) {
 	withPool(t, func(p *pool) {
 		const key = database.IndexKeyName + "counter"
 		first := dialRESP3(p.t, p.addrs[0], createIndex)

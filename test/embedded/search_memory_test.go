@@ -138,7 +138,7 @@ func (s searcher) importUntilFull() {
 	}
 }
 
-func TestSearch_AnswersAfterAFastImportAndARestart(t *testing.T) {
+func TestSearch_WorksAfterAFastImportAndARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		// Each leader always admits one 64 KiB bundle. The index entries for all three bundles must
@@ -240,7 +240,7 @@ func TestSearch_AnIndexThatDidNotFitIsStillNewAfterARestart(t *testing.T) {
 			suite.Eventually(t, "a node is ready", func() bool { return n.Facts().State.Ready })
 		}
 		c = newSearcher(t, cluster.Addrs()[0], 0)
-		c.expectPart("OOM", "FT.SEARCH small a1x1"+patiently)
+		c.expectPart("OOM", "FT.SEARCH small a1x1"+longTimeoutArg)
 		c.expect("1", "HSET doc:new n 1")
 		c.expect("[1 doc:new]", "FT.SEARCH small @n:[1,1] NOCONTENT")
 	})
@@ -268,7 +268,7 @@ const (
 	hybridMixed = "FT.HYBRID mixed SEARCH red VSIM @v $q PARAMS 2 q A"
 )
 
-func TestSearch_TheOldIndexAnswersWordsUntilADocumentHasTheAddedText(t *testing.T) {
+func TestSearch_OldIndexServesTextQueriesUntilADocumentUsesTheNewField(t *testing.T) {
 	withSmallNode(t, "noeviction", func(c searcher, _ *vegadb.Node) {
 		time.Sleep(time.Second) // let the node finish starting up
 		c.expect("OK", "FT.DROPINDEX numbers")

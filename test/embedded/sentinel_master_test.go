@@ -100,13 +100,13 @@ func TestSentinel_ReplacesAMasterThatDoesNotServe(t *testing.T) {
 				events.WantNext([]any{"pmessage", "[-+]sdown", "+sdown", "master mymaster " + hostOf(old) + " 8342"})
 				atOld.WantClosed()
 				master := m.masterAt(second, third)
-				mustSay(t, "the replicas", resptest.Dial(t, addrOf(third)).Words("SENTINEL REPLICAS mymaster"),
+				wantErrorText(t, "the replicas", resptest.Dial(t, addrOf(third)).Words("SENTINEL REPLICAS mymaster"),
 					addrOf(old), "flags s_down,slave", addrOf(3-old-master), "flags slave")
 
 				hangs[old].Store(false)
 				m.setLinksOf(hostOf(old), workingLink, workingLink)
 				time.Sleep(20 * time.Second)
-				mustSay(t, "the next event", resptest.Words(events.Receive()), "-sdown slave "+addrOf(old))
+				wantErrorText(t, "the next event", resptest.Words(events.Receive()), "-sdown slave "+addrOf(old))
 				if now := m.masterAt(0, 1, 2); now != master {
 					t.Errorf("after the fault was healed, the master is %d, want %d", now, master)
 				}
@@ -205,7 +205,7 @@ func TestSentinel_ListsSentinelsOfTheSameKindOfPort(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.formWithDiscovery(nil)
 		for addr, port := range map[string]string{addrOf(0): "8342", discoveryOf(0): "26379"} {
-			mustSay(t, addr, resptest.Dial(t, addr).Words("SENTINEL SENTINELS mymaster"),
+			wantErrorText(t, addr, resptest.Dial(t, addr).Words("SENTINEL SENTINELS mymaster"),
 				"ip 10.0.0.2 port "+port, "ip 10.0.0.3 port "+port)
 		}
 	})
@@ -224,7 +224,7 @@ func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
 			})
 			c := resptest.Dial(t, discovery, "AUTH default secret", "HELLO 3 AUTH default secret", "CLIENT SETNAME a")
 			c.WantWords("sentinel mymaster", "ROLE")
-			mustSay(t, "INFO", c.Do("INFO"), "redis_mode:sentinel", "master0:name=mymaster,status=ok,address="+n.Addr())
+			wantErrorText(t, "INFO", c.Do("INFO"), "redis_mode:sentinel", "master0:name=mymaster,status=ok,address="+n.Addr())
 			if got := c.Do("INFO keyspace memory stats replication"); strings.Contains(got, "#") {
 				t.Errorf("INFO = %q, want no sections about the data", got)
 			}

@@ -19,7 +19,7 @@ import (
 
 // A pipeline of pipelineDepth writes must produce at most maxEntries log entries. It can need more
 // than one if the proxy's window is still small, or if the pipeline arrives in pieces.
-const pipelineDepth, mostEntries = 100, 10
+const pipelineDepth, maxEntries = 100, 10
 
 // countEntries returns the number of log entries that work produces in a cluster with one
 // partition.
@@ -70,9 +70,9 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 						c.WantMessages(numbered(write[1], n))
 					}
 				})
-				if entries > mostEntries {
+				if entries > maxEntries {
 					t.Errorf("%s: %d log entries for %d times %s, want at most %d",
-						port, entries, pipelineDepth, write[0], mostEntries)
+						port, entries, pipelineDepth, write[0], maxEntries)
 				}
 			}
 		}
@@ -157,7 +157,7 @@ func TestNativeFrames_ShareLogEntriesAndKeepTheirVersionsAndIdempotency(t *testi
 		}
 		for _, attempt := range []string{"first", "repeated"} {
 			var replies []wire.Response
-			if entries := countEntries(t, db, func() { replies = sendFrames(t, addr, requests) }); entries > mostEntries {
+			if entries := countEntries(t, db, func() { replies = sendFrames(t, addr, requests) }); entries > maxEntries {
 				t.Errorf("%s attempt: %d log entries for %d writes, want at most 10", attempt, entries, pipelineDepth)
 			}
 			for i, reply := range replies {

@@ -227,14 +227,14 @@ func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 					testSlowRead(t, slow, named, a, b, otherWrites(other, a, b))
 				}
 			}
-			testMomentOfLongRead(t, slow, other, a)
+			testLongReadSnapshot(t, slow, other, a)
 			testSlowListing(t, slow, other, a, b)
 		})
 	}
 }
 
 // More reads share one connection to the node than the node runs concurrently.
-func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
+func TestLongReads_OnOneConnectionAllComplete(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		db := inprocess.Open(t, client.Options{Addresses: []string{vegadbtest.Start(t, withSlowKeys(t)).Addr()}})
@@ -257,7 +257,7 @@ func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
 	})
 }
 
-func TestSlowRequest_DoesNotWaitForTurnsOfAnotherKind(t *testing.T) {
+func TestSlowRequest_DoesNotWaitForSlowRequestsOfAnotherKind(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		addr := startPort(t, "Redis Cluster port", "{a}", withSlowKeys(t))
@@ -280,7 +280,7 @@ func TestSlowRequest_DoesNotWaitForTurnsOfAnotherKind(t *testing.T) {
 	})
 }
 
-func TestLongRead_EndsAfterItsClientHasLeft(t *testing.T) {
+func TestLongRead_StopsAfterItsClientDisconnects(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := dialRESP3(t, vegadbtest.Start(t, withSlowKeys(t)).Addr())
@@ -322,7 +322,7 @@ func testSlowRead(t *testing.T, c *resptest.Client, named *command.Spec, a, b st
 
 // testLongReadSnapshot checks that a long read returns the values as of its start, and that later
 // commands on its connection wait for it.
-func testMomentOfLongRead(t *testing.T, slow, other *resptest.Client, a string) {
+func testLongReadSnapshot(t *testing.T, slow, other *resptest.Client, a string) {
 	key := newSlowKey(a)
 	with := strings.NewReplacer("$a", a, "$k", key.name).Replace
 	other.WantWords("100003", with("SETRANGE $along 100000 old"))
@@ -387,7 +387,7 @@ func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 	})
 }
 
-func TestSlowTransaction_IsEndedIfAnotherWaitsForItsKeys(t *testing.T) {
+func TestSlowTransaction_IsAbortedIfAnotherWaitsForItsKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		addr := startPort(t, "Redis Cluster port", "{a}", withSlowKeys(t))

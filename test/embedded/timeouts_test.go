@@ -122,7 +122,7 @@ func TestGoClient_CallsMayWaitLongerThanTheTimeoutBehindEarlierCalls(t *testing.
 	})
 }
 
-func TestPipeline_StuckRequestTimesOutWhileLaterOnesAreAnswered(t *testing.T) {
+func TestPipeline_StuckRequestTimesOutWhileLaterOnesComplete(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		oneConnection := func(r *config.Router) { r.ClusterConnections = 1 }
@@ -248,7 +248,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 	})
 }
 
-func TestBlockingPop_NeverAnswersNilWhileItsOutcomeIsUnknown(t *testing.T) {
+func TestBlockingPop_NeverReturnsNilWhileItsOutcomeIsUnknown(t *testing.T) {
 	t.Parallel()
 	const wait = 8 * time.Second
 	for name, pop := range map[string]string{"its timeout": "BLPOP q 8", "CLIENT UNBLOCK": "BLPOP q 0"} {

@@ -68,7 +68,7 @@ func writeCertificate(t *testing.T, dir, name string) (cert, key string, pool *x
 	return cert, key, pool
 }
 
-func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
+func TestTLS_WorksOnInMemoryAndDurableNodes(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"in-memory", "always"} {
 		t.Run(policy, func(t *testing.T) {
@@ -143,7 +143,7 @@ func TestTLS_OptionalServesClientsWithAndWithoutIt(t *testing.T) {
 	}
 }
 
-func TestTLS_ClientsWithoutACertificateAreRefused(t *testing.T) {
+func TestTLS_ClientsWithoutACertificateAreRejected(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := writeCertificate(t, t.TempDir(), "server and client")
 	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey, c.TLSClientCA = cert, key, cert })
@@ -165,7 +165,7 @@ func TestTLS_ClientsWithoutACertificateAreRefused(t *testing.T) {
 
 // A client requests far more data than it reads. The server must disconnect it instead of buffering
 // all the replies, and must keep serving other clients.
-func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
+func TestTLS_ClientThatNeverReadsIsDisconnected(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := writeCertificate(t, t.TempDir(), "server")
 	for name, secure := range map[string]bool{"plain": false, "TLS": true} {

@@ -53,7 +53,7 @@ func eachCommandInfo(t *testing.T, check func(c *resptest.Client, spec *command.
 	})
 }
 
-func TestCommandInfo_NoMultiIsExactlyWhatMultiRefuses(t *testing.T) {
+func TestCommandInfo_NoMultiMarksExactlyTheCommandsThatMultiRejects(t *testing.T) {
 	eachCommandInfo(t, func(c *resptest.Client, spec *command.Spec, flags []string) {
 		if spec.Role == command.RoleControl {
 			return
@@ -75,7 +75,7 @@ func TestCommandInfo_NoMultiIsExactlyWhatMultiRefuses(t *testing.T) {
 	})
 }
 
-func TestCommandInfo_NoScriptIsExactlyWhatScriptsCannotCall(t *testing.T) {
+func TestCommandInfo_NoScriptMarksExactlyTheCommandsThatScriptsCannotCall(t *testing.T) {
 	eachCommandInfo(t, func(c *resptest.Client, spec *command.Spec, flags []string) {
 		reply := c.Do("EVAL", "return redis.pcall(unpack(ARGV))", 0, requestOf(spec))
 		if strings.Contains(reply, "command is not allowed from script") != slices.Contains(flags, "noscript") {

@@ -36,7 +36,7 @@ func TestUnixSocket_ReplacesAStaleFileAndServesClients(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o660 {
 		t.Fatalf("Stat of the socket = %v, %v; want the mode 0660", info, err)
 	}
-	mustSay(t, "a second node", refused(t, withSocket), "--unix-socket", "in use")
+	wantErrorText(t, "a second node", startError(t, withSocket), "--unix-socket", "in use")
 
 	c := openRedis(t, &redis.Options{Network: "unix", Addr: path})
 	exerciseGoRedis(t, c)

@@ -93,10 +93,10 @@ func (c usersCluster) health(n *vegadb.Node, user, password string) string {
 	c.must(err)
 	var st wire.ClusterStatus
 	c.must(json.Unmarshal(body, &st))
-	return new(status.Judge(&st)).Line()
+	return new(status.Evaluate(&st)).Line()
 }
 
-func TestUsers_ThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {
+func TestUsers_CreatedConcurrentlyOnDifferentNodesAllExist(t *testing.T) {
 	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
 		const users = 3
 		var setters sync.WaitGroup
@@ -144,7 +144,7 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 	})
 }
 
-func TestUsers_ARemovedNodeSaysSoInsteadOfLoading(t *testing.T) {
+func TestUsers_RemovedNodeReportsItsRemovalInsteadOfLoading(t *testing.T) {
 	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
 		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: c.Nodes()[2].Facts().Node.NodeID, Force: true}
 		c.stop(2)
@@ -177,7 +177,7 @@ func TestUsers_ARemovedNodeSaysSoInsteadOfLoading(t *testing.T) {
 	})
 }
 
-func TestUsers_APasswordThatWasSetWhileANodeWasDownCountsThere(t *testing.T) {
+func TestUsers_NodeEnforcesAPasswordSetWhileItWasDown(t *testing.T) {
 	withUsersCluster(t, "", func(t *testing.T, c usersCluster) {
 		c.talk(c.Nodes()[0].Addr(), "SET k public", "+OK")
 		suite.Eventually(t, "the node has the key", func() bool { return c.Nodes()[2].Facts().Node.Keys == 1 })
@@ -196,10 +196,10 @@ func TestUsers_APasswordThatWasSetWhileANodeWasDownCountsThere(t *testing.T) {
 		if health := c.health(n, "", ""); !strings.HasPrefix(health, "unavailable") {
 			t.Errorf("status = %s, want unavailable", health)
 		}
-		guest := c.talk(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
+		anonymous := c.talk(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
 
 		c.start(0)
-		if rest, err := io.ReadAll(guest); err != nil {
+		if rest, err := io.ReadAll(anonymous); err != nil {
 			t.Errorf("reading from the anonymous connection returned %q, %v; want it to be closed", rest, err)
 		}
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
@@ -243,7 +243,7 @@ func TestUsers_AndFunctionsSurviveTheRecoveryOfALastCopy(t *testing.T) {
 	})
 }
 
-func TestUsers_ADeletedUserDoesNotReturnWithALateFile(t *testing.T) {
+func TestUsers_StaleFileDoesNotRestoreADeletedUser(t *testing.T) {
 	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
 		write := func(users string) { c.must(os.WriteFile(c.file, []byte(users), 0o600)) }
 		edited := firstUsers + "user visitor on >old ~* &* +@all\n"
@@ -253,13 +253,13 @@ func TestUsers_ADeletedUserDoesNotReturnWithALateFile(t *testing.T) {
 		write(edited)
 		n := c.start(2)
 		suite.Eventually(t, "the metric reports the rejected file",
-			func() bool { return n.Facts().Node.UsersFileRefused })
+			func() bool { return n.Facts().Node.UsersFileRejected })
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
 		c.talk(n.Addr(), "AUTH visitor old", "-WRONGPASS")
 
 		write(firstUsers)
 		c.must(n.Reload())
-		if n.Facts().Node.UsersFileRefused {
+		if n.Facts().Node.UsersFileRejected {
 			t.Error("the metric still reports a rejected file after the file was corrected")
 		}
 	})

@@ -111,7 +111,7 @@ func TestWatch_NoticesAKeyThatWasCreatedAndDeleted(t *testing.T) {
 
 // The leader reserves an element for a client of another node while that client's pop is still in
 // transit. A later client on the leader must not take the element.
-func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
+func TestBLPop_OnTheLeaderDoesNotTakeAnEarlierClientsElement(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
@@ -132,11 +132,11 @@ func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var reply wire.Response
-		answered := make(chan error)
-		go func() { answered <- rawclient.Of(otherNode).Forward(ctx, 0, &await, &reply) }()
+		done := make(chan error)
+		go func() { done <- rawclient.Of(otherNode).Forward(ctx, 0, &await, &reply) }()
 		time.Sleep(50 * time.Millisecond) // let the request join the wait queue
 		pusher.WantWords("2", "RPUSH q a b")
-		if err := <-answered; err != nil || reply.Status != wire.OK {
+		if err := <-done; err != nil || reply.Status != wire.OK {
 			t.Fatalf("the waiting request returned the error %v and the status %v, want OK", err, reply.Status)
 		}
 		second.WantWords("q a", "BLPOP q 0")

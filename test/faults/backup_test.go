@@ -13,7 +13,7 @@ import (
 )
 
 // vegaClient runs vega-client against c and returns its exit code and combined output.
-func vegaClient(t *testing.T, c *clustertest.Cluster, args ...string) (code int, said string) {
+func vegaClient(t *testing.T, c *clustertest.Cluster, args ...string) (code int, output string) {
 	t.Helper()
 	var addresses []string
 	for _, n := range c.Nodes() {
@@ -35,12 +35,12 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 	into := clustertest.Start(t, clustertest.Options{Partitions: 4})
 	all := fill(within(t), t, from.Client(t), 200, 100)
 	dir := filepath.Join(t.TempDir(), "backup")
-	if code, said := vegaClient(t, from, "backup", dir); code != 0 {
-		t.Fatalf("backup failed: %s", said)
+	if code, output := vegaClient(t, from, "backup", dir); code != 0 {
+		t.Fatalf("backup failed: %s", output)
 	}
-	if code, said := vegaClient(t, into, "restore", dir); code == 0 || !strings.Contains(said, "--into-other-cluster") {
+	if code, output := vegaClient(t, into, "restore", dir); code == 0 || !strings.Contains(output, "--into-other-cluster") {
 		t.Errorf("restore into another cluster: exit code %d, want a failure that mentions "+
-			"--into-other-cluster; output: %s", code, said)
+			"--into-other-cluster; output: %s", code, output)
 	}
 	whole := readFiles(t, dir)
 	var largest string
@@ -49,25 +49,25 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 			largest = name
 		}
 	}
-	whole.but(largest, damaged(whole[largest])).write(t, dir)
-	if code, said := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(said, largest) {
+	whole.with(largest, corrupted(whole[largest])).write(t, dir)
+	if code, output := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(output, largest) {
 		t.Errorf("restore of a corrupt backup: exit code %d, want a failure that names the "+
-			"file; output: %s", code, said)
+			"file; output: %s", code, output)
 	}
 	whole.write(t, dir)
 	if err := os.Remove(filepath.Join(dir, largest)); err != nil {
 		t.Fatal(err)
 	}
-	if code, said := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(said, largest) {
+	if code, output := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(output, largest) {
 		t.Errorf("restore of a backup with a missing file: exit code %d, want a failure that names the "+
-			"file; output: %s", code, said)
+			"file; output: %s", code, output)
 	}
 	whole.write(t, dir)
 	if n, err := into.Client(t).Count(within(t)); err != nil || n != 0 {
 		t.Errorf("after the failed restores, Count() = %d, %v; want 0", n, err)
 	}
-	if code, said := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code != 0 {
-		t.Fatalf("restore with --into-other-cluster failed: %s", said)
+	if code, output := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code != 0 {
+		t.Fatalf("restore with --into-other-cluster failed: %s", output)
 	}
-	shows(t, into.Node(1), all)
+	checkValues(t, into.Node(1), all)
 }

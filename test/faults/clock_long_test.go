@@ -13,19 +13,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-func TestClock_ClusterWhoseClocksJumpKeepsItsPromises(t *testing.T) {
+func TestClock_ClusterStaysConsistentWhenClocksJump(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Faulty = true
 	scenario{
 		options: options, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
-			clustertest.ClockOff(clustertest.AnyLeader, 500*time.Millisecond, time.Hour),
-			clustertest.ClockOff(clustertest.AnyLeader, 500*time.Millisecond, -time.Hour),
-			clustertest.ClockOff(clustertest.MetaLeader, 500*time.Millisecond, 10*time.Minute),
+			clustertest.ClockSkew(clustertest.AnyLeader, 500*time.Millisecond, time.Hour),
+			clustertest.ClockSkew(clustertest.AnyLeader, 500*time.Millisecond, -time.Hour),
+			clustertest.ClockSkew(clustertest.MetaLeader, 500*time.Millisecond, 10*time.Minute),
 		},
-		beside: []clustertest.Fault{clustertest.Kill(clustertest.AnyLeader, 100*time.Millisecond)},
-		count:  3, calm: 300 * time.Millisecond,
+		concurrent: []clustertest.Fault{clustertest.Kill(clustertest.AnyLeader, 100*time.Millisecond)},
+		count:      3, interval: 300 * time.Millisecond,
 	}.run(t)
 }
 

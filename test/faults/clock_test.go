@@ -13,7 +13,7 @@ import (
 )
 
 // awaitExpiry waits until key has expired and returns how long it waited.
-func gone(t *testing.T, cl *client.Client, key string) time.Duration {
+func awaitExpiry(t *testing.T, cl *client.Client, key string) time.Duration {
 	t.Helper()
 	began := time.Now()
 	err := clustertest.Poll(within(t), func() error {
@@ -35,7 +35,7 @@ func gone(t *testing.T, cl *client.Client, key string) time.Duration {
 // Expiration is based on log time, which never runs backward. When the system clock is set back,
 // keys must still expire and must not expire early, even after a restart. When it is set forward,
 // only keys whose expiration time has been passed may expire.
-func TestClock_BuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testing.T) {
+func TestClock_ExpiryFollowsLogTimeWhenTheClockJumps(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})
 	n := c.Node(1)
@@ -47,7 +47,7 @@ func TestClock_BuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testin
 			t.Fatal(err)
 		}
 	}
-	is := func(when, key string) {
+	checkExists := func(when, key string) {
 		t.Helper()
 		if _, err := cl.Get(within(t), key); err != nil {
 			t.Errorf("%s: Get(%s) = %v, want the value", when, key, err)
@@ -64,19 +64,19 @@ func TestClock_BuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testin
 		}
 		began := time.Now()
 		put("for a moment", client.WithTTL(ttl))
-		gone(t, cl, "for a moment")
+		awaitExpiry(t, cl, "for a moment")
 		// Allow for rounding, because the server counts in whole milliseconds.
 		if lived := time.Since(began); lived < ttl-time.Millisecond {
 			t.Errorf("%s: a key with a TTL of %v expired after only %v", when, ttl, lived)
 		}
-		is(when, "for ever")
-		is(when, "for two hours")
+		checkExists(when, "for ever")
+		checkExists(when, "for two hours")
 	}
 	n.Order(faultfs.Orders{ClockMs: time.Hour.Milliseconds()})
 	put("for a moment", client.WithTTL(ttl))
-	gone(t, cl, "for a moment")
-	is("an hour forward", "for two hours")
+	awaitExpiry(t, cl, "for a moment")
+	checkExists("an hour forward", "for two hours")
 	n.Order(faultfs.Orders{ClockMs: 3 * time.Hour.Milliseconds()})
-	gone(t, cl, "for two hours")
-	is("three hours forward", "for ever")
+	awaitExpiry(t, cl, "for two hours")
+	checkExists("three hours forward", "for ever")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-func TestCluster_WithABadNetworkKeepsItsPromises(t *testing.T) {
+func TestCluster_StaysConsistentUnderNetworkFaults(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
@@ -26,7 +26,7 @@ func TestCluster_WithABadNetworkKeepsItsPromises(t *testing.T) {
 	}.run(t)
 }
 
-func TestCluster_WhoseNodesPauseKeepsItsPromises(t *testing.T) {
+func TestCluster_StaysConsistentWhenNodesPause(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
@@ -38,7 +38,7 @@ func TestCluster_WhoseNodesPauseKeepsItsPromises(t *testing.T) {
 	}.run(t)
 }
 
-func TestSession_WritesRepeatedUnderASessionTakeEffectOnce(t *testing.T) {
+func TestSession_RetriedWritesTakeEffectOnce(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Sessions = true
@@ -65,11 +65,11 @@ func TestCluster_LeadershipMovedUnderLoadLosesNothing(t *testing.T) {
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{clustertest.Transfer()},
-		count:  10, calm: 200 * time.Millisecond,
+		count:  10, interval: 200 * time.Millisecond,
 	}.run(t)
 }
 
-func TestRollingRestart_UnderLoadRefusesNothing(t *testing.T) {
+func TestRollingRestart_FailsNoRequestsUnderLoad(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Sessions = true
@@ -88,13 +88,13 @@ func TestCluster_NodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
-		faults: []clustertest.Fault{clustertest.Replacement(clustertest.AnyNode)},
-		beside: []clustertest.Fault{clustertest.Kill(clustertest.AnyNode, 300*time.Millisecond)},
-		count:  1, calm: time.Second,
+		faults:     []clustertest.Fault{clustertest.Replacement(clustertest.AnyNode)},
+		concurrent: []clustertest.Fault{clustertest.Kill(clustertest.AnyNode, 300*time.Millisecond)},
+		count:      1, interval: time.Second,
 	}.run(t)
 }
 
-func TestCluster_FiveNodesSplitAndReplacedKeepTheirPromises(t *testing.T) {
+func TestCluster_FiveNodesStayConsistentUnderNetworkSplitsAndReplacement(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()
 	scenario{
@@ -105,7 +105,7 @@ func TestCluster_FiveNodesSplitAndReplacedKeepTheirPromises(t *testing.T) {
 			clustertest.Isolate(clustertest.MetaLeader, 2*time.Second),
 			clustertest.Triangle(clustertest.AnyLeader, 2*time.Second),
 		},
-		beside: []clustertest.Fault{clustertest.Replacement(clustertest.AnyNode)},
-		count:  1, calm: time.Second,
+		concurrent: []clustertest.Fault{clustertest.Replacement(clustertest.AnyNode)},
+		count:      1, interval: time.Second,
 	}.run(t)
 }

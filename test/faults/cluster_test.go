@@ -18,7 +18,7 @@ var three = clustertest.Options{Nodes: 3, Network: clustertest.Proxied}
 // more often.
 var allLevels = []history.Level{history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local}
 
-func TestCluster_WhoseNodesAreKilledKeepsItsPromises(t *testing.T) {
+func TestCluster_StaysConsistentWhenNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},

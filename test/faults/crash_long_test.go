@@ -14,7 +14,7 @@ import (
 // The server is killed just before a chosen file system operation, and must recover every
 // acknowledged write. The test tries a random sample of these crash points, or all of them with
 // -lasting.
-func TestCrash_BuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T) {
+func TestCrash_AcknowledgedWritesSurviveAtEveryCrashPoint(t *testing.T) {
 	t.Parallel()
 	c := newCrasher(t)
 	_, ops := c.run()
@@ -28,28 +28,28 @@ func TestCrash_BuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T
 			boundaries = append(boundaries, n)
 		}
 	}
-	struck := 0
+	crashes := 0
 	for _, skip := range boundaries {
 		killed, _ := c.run(faultfs.Rule{Skip: skip, Action: faultfs.Kill})
 		if !killed {
 			// The number of operations varies between runs, so this crash point may not be reached.
 			continue
 		}
-		struck++
+		crashes++
 		when := fmt.Sprintf("killed before operation %d of about %d", skip+1, ops)
-		c.intact(when + c.cutOrNot())
+		c.checkRecovery(when + c.maybeCutPower())
 	}
 	// Stop the node now, because the last kill rule could otherwise still fire.
 	c.n.Kill()
-	t.Logf("crashed %d times, out of about %d possible crash points", struck, ops)
-	if struck < len(boundaries)/2 {
-		t.Errorf("tried %d crash points but reached only %d, want at least half", len(boundaries), struck)
+	t.Logf("crashed %d times, out of about %d possible crash points", crashes, ops)
+	if crashes < len(boundaries)/2 {
+		t.Errorf("tried %d crash points but reached only %d, want at least half", len(boundaries), crashes)
 	}
 }
 
 // The server is killed at each step between publishing a snapshot and removing the log segments
 // that it covers. The remaining snapshots and log must always contain every acknowledged write.
-func TestCrash_BuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing.T) {
+func TestCrash_BetweenSnapshotAndTruncationLeavesNoGap(t *testing.T) {
 	t.Parallel()
 	c := newCrasher(t)
 	steps := []faultfs.Rule{
@@ -69,21 +69,21 @@ func TestCrash_BuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing
 			t.Errorf("%s: the script never reached this operation", when)
 			continue
 		}
-		c.intact(when + c.cutOrNot())
+		c.checkRecovery(when + c.maybeCutPower())
 	}
 	c.run()
 	if err := c.n.CutPower(nil); err != nil {
 		t.Fatal(err)
 	}
-	c.intact("power loss after the script")
+	c.checkRecovery("power loss after the script")
 }
 
 // Each client increments its own counter and knows what every reply must be, so a skipped or
 // duplicated increment is detected immediately. The node is killed after an fsync, when records are
 // durable but their replies have not been sent, and again during the log replay that follows.
-func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
+func TestCrash_BetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 	t.Parallel()
-	rng := drawn(t)
+	rng := seededRand(t)
 	options := smallFiles
 	options.Sessions = true
 	c := clustertest.Start(t, options)
@@ -140,13 +140,13 @@ func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testi
 	}
 }
 
-func TestCrash_ClusterGoesOnWhenAnFsyncOfItsLeaderFails(t *testing.T) {
+func TestCrash_ClusterSurvivesAnFsyncFailureOnItsLeader(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Faulty = true
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
-	leader := settle(t, c, cl, "k")
+	leader := putAndFindLeader(t, c, cl, "k")
 	all := fill(within(t), t, cl, 50, 100)
 	c.Event("injecting an fsync failure on %s", leader)
 	if err := leader.Order(failsOnce); err != nil {
@@ -154,12 +154,12 @@ func TestCrash_ClusterGoesOnWhenAnFsyncOfItsLeaderFails(t *testing.T) {
 	}
 	took := mustPut(t, cl, "k", "after")
 	t.Logf("a write took %v", took)
-	endsWithReason(t, leader)
+	checkFsyncExit(t, leader)
 	mustPut(t, cl, "k", "meanwhile")
 	leader.Order(faultfs.Orders{})
 	if err := leader.Start(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	all["k"] = "meanwhile"
-	holds(t, leader, all)
+	awaitValues(t, leader, all)
 }

@@ -33,14 +33,14 @@ type crasher struct {
 	// allowed maps each key to the values that it may have after a crash: the last acknowledged
 	// value, and any later value whose outcome is unknown. initial is the same map for the start of
 	// a run.
-	was, may map[string][]string
+	initial, allowed map[string][]string
 }
 
 // newCrasher starts a node and prepares its data directory with enough log that the script's
 // snapshots cause the log to be truncated.
 func newCrasher(t *testing.T) *crasher {
-	c := &crasher{t: t, rng: drawn(t), n: lone(t, smallFiles), was: map[string][]string{}}
-	c.may = c.was
+	c := &crasher{t: t, rng: seededRand(t), n: startOneNode(t, smallFiles), initial: map[string][]string{}}
+	c.allowed = c.initial
 	for range 2 {
 		c.n.Order(faultfs.Orders{})
 		for i := range 12 {
@@ -50,8 +50,8 @@ func newCrasher(t *testing.T) *crasher {
 	}
 	c.n.Kill()
 	c.base = readFiles(t, c.n.DataDir)
-	for key, values := range c.may {
-		c.was[key] = slices.Clone(values)
+	for key, values := range c.allowed {
+		c.initial[key] = slices.Clone(values)
 	}
 	return c
 }
@@ -63,12 +63,12 @@ func (c *crasher) put(i int) bool {
 	r, err := c.n.Put(within(c.t), key, value)
 	switch {
 	case err != nil:
-		c.may[key] = append(slices.Clone(c.may[key]), value)
+		c.allowed[key] = append(slices.Clone(c.allowed[key]), value)
 		return false
 	case r.Status != wire.OK:
 		c.t.Fatalf("Put returned %s %s, want OK", r.Status, r.Body)
 	}
-	c.may[key] = []string{value}
+	c.allowed[key] = []string{value}
 	return true
 }
 
@@ -110,9 +110,9 @@ func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 	if err := faultfs.Forget(c.n.DataDir); err != nil {
 		c.t.Fatal(err)
 	}
-	c.may = map[string][]string{}
-	for key, values := range c.was {
-		c.may[key] = values
+	c.allowed = map[string][]string{}
+	for key, values := range c.initial {
+		c.allowed[key] = values
 	}
 	c.n.Order(faultfs.Orders{Rules: rules})
 	if c.script() {
@@ -130,13 +130,13 @@ func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 
 // checkRecovery restarts the node and checks that every key has one of its allowed values and that
 // the node accepts writes.
-func (c *crasher) intact(when string) {
+func (c *crasher) checkRecovery(when string) {
 	c.t.Helper()
 	c.n.Order(faultfs.Orders{})
 	if err := c.n.Start(within(c.t)); err != nil {
 		c.t.Fatalf("%s: the node failed to restart: %v", when, err)
 	}
-	for key, values := range c.may {
+	for key, values := range c.allowed {
 		r, err := c.n.Get(within(c.t), key, wire.Linearizable)
 		if err != nil || r.Status != wire.OK || !slices.Contains(values, string(r.Body)) {
 			c.t.Errorf("%s: Get(%s) = %s %.20q, want one of the %d allowed values (error: %v)",
@@ -150,7 +150,7 @@ func (c *crasher) intact(when string) {
 
 // maybeCutPower randomly decides whether to simulate a power loss on the killed node. It returns a
 // description to append to failure messages.
-func (c *crasher) cutOrNot() (what string) {
+func (c *crasher) maybeCutPower() (what string) {
 	var keep *rand.Rand // nil discards all unsynced data
 	switch c.rng.IntN(5) {
 	case 0:
@@ -171,18 +171,18 @@ var failsOnce = faultfs.Orders{Rules: []faultfs.Rule{
 
 // checkFsyncExit waits for a node to exit after a failed fsync, and checks that it logged the
 // reason.
-func endsWithReason(t *testing.T, n *clustertest.Node) {
+func checkFsyncExit(t *testing.T, n *clustertest.Node) {
 	t.Helper()
 	code, err := n.ExpectExit(within(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if said := n.Log(30); code != 1 || !strings.Contains(said, "continuing could lose data") || !strings.Contains(said, "input/output error") {
-		t.Errorf("exit code %d, want 1 and a log message about the failed fsync; log: %s", code, said)
+	if output := n.Log(30); code != 1 || !strings.Contains(output, "continuing could lose data") || !strings.Contains(output, "input/output error") {
+		t.Errorf("exit code %d, want 1 and a log message about the failed fsync; log: %s", code, output)
 	}
 }
 
-func TestCrash_BuiltServerEndsWhenAnFsyncFailsOnce(t *testing.T) {
+func TestCrash_ServerExitsAfterOneFailedFsync(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})
 	n := c.Node(1)
@@ -193,7 +193,7 @@ func TestCrash_BuiltServerEndsWhenAnFsyncFailsOnce(t *testing.T) {
 	if r, err := n.Put(within(t), "lost", "perhaps"); err == nil && r.Status == wire.OK {
 		t.Error("a write was acknowledged although its fsync failed")
 	}
-	endsWithReason(t, n)
+	checkFsyncExit(t, n)
 	n.Order(faultfs.Orders{})
 	// Discard the data that the failed fsync left unsynced.
 	if err := n.CutPower(nil); err != nil {
@@ -202,6 +202,6 @@ func TestCrash_BuiltServerEndsWhenAnFsyncFailsOnce(t *testing.T) {
 	if err := n.Start(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	shows(t, n, all)
-	puts(t, n, "after", "taken")
+	checkValues(t, n, all)
+	mustPutAt(t, n, "after", "taken")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-func TestDisk_FullAndStalledDisksUnderLoadBreakNoPromise(t *testing.T) {
+func TestDisk_NodeStaysConsistentWithAFullOrStalledDisk(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options:  clustertest.Options{DiskBytes: diskBytes},
@@ -21,18 +21,18 @@ func TestDisk_FullAndStalledDisksUnderLoadBreakNoPromise(t *testing.T) {
 			clustertest.FullDisk(clustertest.AnyNode, time.Second),
 			clustertest.StalledDisk(clustertest.AnyNode, 500*time.Millisecond),
 		},
-		count: 3, calm: 200 * time.Millisecond,
+		count: 3, interval: 200 * time.Millisecond,
 	}.run(t)
 }
 
-func TestStalledDisk_LeaderWhoseDiskStallsStopsNobodyAndAnswersNothingStale(t *testing.T) {
+func TestStalledDisk_OnLeaderCausesNoOutageOrStaleReads(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()
 	options := three
 	options.DiskBytes = diskBytes
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
-	leader := settle(t, c, cl, "k")
+	leader := putAndFindLeader(t, c, cl, "k")
 	c.Event("stalling the disk of %s", leader)
 	if err := leader.FreezeDisk(waitLimit); err != nil {
 		t.Fatal(err)
@@ -51,10 +51,10 @@ func TestStalledDisk_LeaderWhoseDiskStallsStopsNobodyAndAnswersNothingStale(t *t
 	if err := leader.ThawDisk(); err != nil {
 		t.Fatal(err)
 	}
-	follows(t, leader, "k", "after")
+	awaitValue(t, leader, "k", "after")
 }
 
-func TestDisk_ClusterWithFullAndStalledDisksKeepsItsPromises(t *testing.T) {
+func TestDisk_ClusterStaysConsistentWithFullOrStalledDisks(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()
 	options := three

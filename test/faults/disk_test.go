@@ -16,7 +16,7 @@ import (
 // diskBytes is the size of a test disk. It holds the log segments and little else.
 const diskBytes = 48 << 20
 
-func TestFullDisk_NodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testing.T) {
+func TestFullDisk_NodeRejectsWritesServesReadsAndRecovers(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})
 	cl := c.Client(t)
@@ -60,7 +60,7 @@ func TestFullDisk_NodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testi
 	}
 }
 
-func TestStalledDisk_NodeWithAStalledDiskAcknowledgesNothingAndAnswersReads(t *testing.T) {
+func TestStalledDisk_NodeServesReadsButAcknowledgesNoWrites(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})
 	cl := c.Client(t)

@@ -47,7 +47,7 @@ func fill(ctx context.Context, t *testing.T, cl *client.Client, n, size int) map
 }
 
 // snapshotAll makes every running node write snapshots, so that it can truncate its log.
-func snapshots(t *testing.T, c *clustertest.Cluster) {
+func snapshotAll(t *testing.T, c *clustertest.Cluster) {
 	t.Helper()
 	for _, n := range c.Nodes() {
 		if !n.Running() {

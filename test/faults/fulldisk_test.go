@@ -16,7 +16,7 @@ import (
 
 // The test fills the leader's disk, then fills every disk, restarts a node, and finally frees the
 // space. Reads must work throughout, and writes may fail only while all disks are full.
-func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
+func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.DiskBytes = diskBytes
@@ -50,7 +50,7 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 		}
 	}
 
-	leader := settle(t, c, cl, "k")
+	leader := putAndFindLeader(t, c, cl, "k")
 	c.Event("the disk of %s is full", leader)
 	if err := leader.FillDisk(); err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 // The test writes three times the capacity of a disk, with snapshot-log-bytes set so high that the
 // log's size never triggers a snapshot. The nodes must still take snapshots and truncate their logs
 // when space runs out.
-func TestFullDisk_LogsThatFillTheirDisksAreShortened(t *testing.T) {
+func TestFullDisk_TriggersLogTruncation(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()
 	options := three

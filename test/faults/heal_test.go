@@ -19,7 +19,7 @@ import (
 // corruptSnapshots injects a fault: it kills a node and flips a bit in every snapshot of about half
 // of its partitions. The returned function restarts the node and waits until its replicas have been
 // rebuilt from the other nodes.
-func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+func corruptSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (func(context.Context) error, error) {
 	// Skip the first node, which has the complete log and can recover without a snapshot.
 	joined := c.Nodes()[1:]
 	n := joined[rng.IntN(len(joined))]
@@ -37,8 +37,8 @@ func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 				return err
 			}
 			for _, of := range s.Nodes {
-				if len(of.Damaged) > 0 {
-					return fmt.Errorf("%s has corrupt partitions: %v", of.ID, of.Damaged)
+				if len(of.Corrupt) > 0 {
+					return fmt.Errorf("%s has corrupt partitions: %v", of.ID, of.Corrupt)
 				}
 			}
 			for _, p := range s.Partitions {
@@ -61,7 +61,7 @@ func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 		if err != nil {
 			return heal, err
 		}
-		if err := os.WriteFile(path, []byte(damaged(string(text))), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(corrupted(string(text))), 0o600); err != nil {
 			return heal, err
 		}
 	}
@@ -70,13 +70,13 @@ func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 
 // One node after another loses all snapshots of some of its partitions while clients read and
 // write.
-func TestHeal_DamagedSnapshotsAreMadeUpForByTheOtherNodes(t *testing.T) {
+func TestHeal_CorruptSnapshotsAreRebuiltFromOtherNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{{Name: "corrupt snapshots",
-			For: 100 * time.Millisecond, Inject: damagedSnapshots}},
-		count: 3, calm: 200 * time.Millisecond,
+			For: 100 * time.Millisecond, Inject: corruptSnapshots}},
+		count: 3, interval: 200 * time.Millisecond,
 	}.run(t)
 	healed := 0
 	for _, n := range c.Nodes() {

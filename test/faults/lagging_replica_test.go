@@ -15,7 +15,7 @@ import (
 )
 
 // awaitValues waits until local reads on n return all of the given values.
-func holds(t *testing.T, n *clustertest.Node, all map[string]string) {
+func awaitValues(t *testing.T, n *clustertest.Node, all map[string]string) {
 	t.Helper()
 	ctx := within(t)
 	for key, value := range all {
@@ -35,7 +35,7 @@ func holds(t *testing.T, n *clustertest.Node, all map[string]string) {
 // startLagging starts a three-node cluster, kills the third node, and then writes and takes
 // snapshots until the other nodes have truncated the log entries that it missed. It returns the
 // cluster, the stopped node and the values written.
-func lagging(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map[string]string) {
+func startLagging(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map[string]string) {
 	t.Helper()
 	options := three
 	options.Fsync = "everysec"
@@ -52,14 +52,14 @@ func lagging(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map
 		for k, v := range fill(ctx, t, cl, 800, 4000) {
 			all[k] = v
 		}
-		snapshots(t, c)
+		snapshotAll(t, c)
 	}
 	return c, n, all
 }
 
-func TestLaggingReplica_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
+func TestLaggingReplica_CatchesUpFromSnapshotsDespiteKills(t *testing.T) {
 	t.Parallel()
-	c, n, all := lagging(t)
+	c, n, all := startLagging(t)
 	rng := rand.New(rand.NewPCG(23, 1))
 	// Kill the node at random times between its startup and the installation of the last snapshot.
 	for range 4 {
@@ -72,7 +72,7 @@ func TestLaggingReplica_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 	if err := n.Start(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, n, all)
+	awaitValues(t, n, all)
 	if !strings.Contains(n.Log(10_000), "installed a snapshot") {
 		t.Error("the node caught up without a snapshot, so the test did not exercise snapshot installation")
 	}
@@ -81,10 +81,10 @@ func TestLaggingReplica_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 	}
 }
 
-func TestLaggingReplica_SnapshotsCloseTogetherHarmNobody(t *testing.T) {
+func TestLaggingReplica_CatchesUpWhileNewSnapshotsAreTaken(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()
-	c, n, all := lagging(t)
+	c, n, all := startLagging(t)
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
 	}
@@ -94,10 +94,10 @@ func TestLaggingReplica_SnapshotsCloseTogetherHarmNobody(t *testing.T) {
 		for k, v := range fill(within(t), t, cl, 100, 4000+i) {
 			all[k] = v
 		}
-		snapshots(t, c)
+		snapshotAll(t, c)
 	}
 	if err := n.WaitReady(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, n, all)
+	awaitValues(t, n, all)
 }

@@ -12,7 +12,7 @@ import (
 
 // Each value takes six seconds to reach a follower, which is longer than any timeout between nodes.
 // Heartbeats must not queue up behind it.
-func TestLargeValue_OnASlowNetworkCostsNoElection(t *testing.T) {
+func TestLargeValue_OnASlowNetworkCausesNoElections(t *testing.T) {
 	t.Parallel()
 	const (
 		values         = 2

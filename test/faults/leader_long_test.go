@@ -15,11 +15,11 @@ import (
 // Reads queue up on a paused leader while the other nodes elect a new one and accept a write. When
 // the old leader resumes, it must not serve the old value to any read that was issued after that
 // write.
-func TestLeader_PausedLeaderWithReadsQueuedAnswersNothingStale(t *testing.T) {
+func TestLeader_ServesNoStaleReadsAfterAPause(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
-	leader := settle(t, c, cl, "k")
+	leader := putAndFindLeader(t, c, cl, "k")
 	if err := leader.Pause(); err != nil {
 		t.Fatal(err)
 	}
@@ -48,24 +48,24 @@ func TestLeader_PausedLeaderWithReadsQueuedAnswersNothingStale(t *testing.T) {
 		t.Fatal(err)
 	}
 	asked.Wait()
-	follows(t, leader, "k", "after")
+	awaitValue(t, leader, "k", "after")
 }
 
-func TestLeader_NodeThatIsCutOffOrFlapsDisturbsNoGroupThatOthersLead(t *testing.T) {
+func TestLeader_IsolatedOrFlappingNodeDoesNotDisruptOtherLeaders(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	victim := c.Node(3)
-	disturbsNothing(t, c, victim, func() {
-		for _, cutOff := range []time.Duration{3 * time.Second, 200 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond} {
+	checkNoDisruption(t, c, victim, func() {
+		for _, outage := range []time.Duration{3 * time.Second, 200 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond} {
 			heal := isolate(t, c, victim)
-			elapse(t, cutOff)
+			elapse(t, outage)
 			heal()
 			elapse(t, 200*time.Millisecond)
 		}
 	})
 }
 
-func TestLeader_ServiceGoesOnWithOneDirectionOrOneSideCut(t *testing.T) {
+func TestLeader_ServiceContinuesUnderPartialNetworkFailures(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
@@ -84,7 +84,7 @@ func TestLeader_ServiceGoesOnWithOneDirectionOrOneSideCut(t *testing.T) {
 		if err := c.WaitSettled(within(t)); err != nil {
 			t.Fatal(err)
 		}
-		leads := settle(t, c, cl, "k")
+		leads := putAndFindLeader(t, c, cl, "k")
 		nodes := append([]*clustertest.Node{leads}, c.Others(leads)...)
 		c.Event("%s (the leader is %s)", cut.name, leads)
 		for _, d := range cut.cuts {

@@ -15,7 +15,7 @@ import (
 )
 
 // putAndFindLeader sets key to "before" and returns the leader of its partition.
-func settle(t *testing.T, c *clustertest.Cluster, cl *client.Client, key string) *clustertest.Node {
+func putAndFindLeader(t *testing.T, c *clustertest.Cluster, cl *client.Client, key string) *clustertest.Node {
 	t.Helper()
 	ctx := within(t)
 	mustPut(t, cl, key, "before")
@@ -66,11 +66,11 @@ func isolate(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) (heal fu
 	}
 }
 
-func TestLeader_CutOffCommitsNothingAndAnswersNoLinearizableRead(t *testing.T) {
+func TestLeader_IsolatedLeaderServesNoWritesOrLinearizableReads(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
-	leader := settle(t, c, cl, "k")
+	leader := putAndFindLeader(t, c, cl, "k")
 	heal := isolate(t, c, leader)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -100,11 +100,11 @@ func TestLeader_CutOffCommitsNothingAndAnswersNoLinearizableRead(t *testing.T) {
 	if got, err := cl.Get(within(t), "k"); err != nil || string(got) != "after" {
 		t.Errorf(`after healing, Get(k) = %q, %v; want "after"`, got, err)
 	}
-	follows(t, leader, "k", "after")
+	awaitValue(t, leader, "k", "after")
 }
 
 // awaitValue waits until a local read of key on n returns value.
-func follows(t *testing.T, n *clustertest.Node, key, value string) {
+func awaitValue(t *testing.T, n *clustertest.Node, key, value string) {
 	t.Helper()
 	ctx := within(t)
 	err := clustertest.Poll(ctx, func() error {
@@ -140,7 +140,7 @@ func terms(t *testing.T, c *clustertest.Cluster) (of []uint64, leaders []string)
 // checkNoDisruption fails the test if act causes elections in partitions that victim does not lead.
 // A busy machine can also cause an election, so the test fails only if that happens in all five
 // attempts.
-func disturbsNothing(t *testing.T, c *clustertest.Cluster, victim *clustertest.Node, act func()) {
+func checkNoDisruption(t *testing.T, c *clustertest.Cluster, victim *clustertest.Node, act func()) {
 	t.Helper()
 	id, err := victim.ID()
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-func TestLimits_BuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
+func TestLimits_OversizedWritesAreRejectedAndLeaveNoTrace(t *testing.T) {
 	t.Parallel()
 	const limit = 1 << 20 // max-value-bytes in this package's clusters
 	c := clustertest.Start(t, clustertest.Options{})
@@ -44,5 +44,5 @@ func TestLimits_BuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
 	if err := n.Restart(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	shows(t, n, map[string]string{"key": largest})
+	checkValues(t, n, map[string]string{"key": largest})
 }

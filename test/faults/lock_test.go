@@ -81,7 +81,7 @@ func verdict(err error) string {
 }
 
 // suspend sends SIGSTOP to a child process and waits until it has stopped.
-func stop(t *testing.T, child *os.Process) {
+func suspend(t *testing.T, child *os.Process) {
 	t.Helper()
 	if err := child.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func stop(t *testing.T, child *os.Process) {
 
 // startHolder starts a lock holder process and waits until it has acquired the lock and read the
 // guarded key. It returns the process with its standard input and output.
-func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, orders io.Writer, says *bufio.Reader) {
+func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, stdin io.Writer, stdout *bufio.Reader) {
 	t.Helper()
 	var addresses []string
 	for _, n := range c.Nodes() {
@@ -111,7 +111,7 @@ func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, orders
 	}
 	holder = exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$")
 	holder.Env = append(os.Environ(), holderEnv+"="+strings.Join(addresses, ","))
-	orders, err := holder.StdinPipe()
+	stdin, err := holder.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,25 +122,25 @@ func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, orders
 	if err := holder.Start(); err != nil {
 		t.Fatal(err)
 	}
-	says = bufio.NewReader(out)
-	if line, err := says.ReadString('\n'); line != "locked\n" {
+	stdout = bufio.NewReader(out)
+	if line, err := stdout.ReadString('\n'); line != "locked\n" {
 		t.Fatalf(`the holder printed %q, %v; want "locked"`, line, err)
 	}
-	return holder, orders, says
+	return holder, stdin, stdout
 }
 
 // The holder is suspended until its lease expires, and a second client acquires the lock and writes
 // the guarded key. When the first holder resumes, its write must be rejected and it must learn that
 // it lost the lock.
-func TestLock_HolderPausedPastItsLeaseIsRefused(t *testing.T) {
+func TestLock_HolderPausedPastItsLeaseIsRejected(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
 	mustPut(t, cl, "guarded", "by nobody")
-	holder, orders, says := startHolder(t, c)
-	stop(t, holder.Process)
+	holder, stdin, stdout := startHolder(t, c)
+	suspend(t, holder.Process)
 	c.Event("the holder is suspended")
-	if _, err := io.WriteString(orders, "write\n"); err != nil {
+	if _, err := io.WriteString(stdin, "write\n"); err != nil {
 		t.Fatal(err)
 	}
 	second, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: waitLimit, Owner: "second"})
@@ -152,7 +152,7 @@ func TestLock_HolderPausedPastItsLeaseIsRefused(t *testing.T) {
 	if err := holder.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	rest, err := io.ReadAll(says)
+	rest, err := io.ReadAll(stdout)
 	if err := errors.Join(err, holder.Wait()); err != nil || string(rest) != "written: refused\nlock: the lock is lost\n" {
 		t.Errorf("the holder printed %q, %v; want a rejected write and a lost lock", rest, err)
 	}
@@ -165,7 +165,7 @@ func TestLock_HolderPausedPastItsLeaseIsRefused(t *testing.T) {
 	}
 }
 
-func TestLock_OfAKilledHolderIsFreeSoon(t *testing.T) {
+func TestLock_IsReleasedAfterItsHolderIsKilled(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)

@@ -41,16 +41,16 @@ func TestMain(m *testing.M) {
 // A scenario describes the typical test in this package: clients run a workload while a nemesis
 // injects faults, and the recorded history is then checked for consistency.
 type scenario struct {
-	options  clustertest.Options
-	workload history.Workload
-	faults   []clustertest.Fault
-	beside   []clustertest.Fault // injected concurrently by a second nemesis
-	count    int                 // faults per nemesis, unless -lasting is set
-	calm     time.Duration       // pause between faults
+	options    clustertest.Options
+	workload   history.Workload
+	faults     []clustertest.Fault
+	concurrent []clustertest.Fault // injected concurrently by a second nemesis
+	count      int                 // faults per nemesis, unless -lasting is set
+	interval   time.Duration       // pause between faults
 }
 
 // defaultDuration limits how long faults are injected when -lasting is not set.
-const shortest = 2 * time.Minute
+const defaultDuration = 2 * time.Minute
 
 func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
 	t.Helper()
@@ -62,16 +62,16 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
 	if s.workload.Pause == 0 {
 		s.workload.Pause = 2 * time.Millisecond
 	}
-	nemesis := clustertest.Nemesis{Seed: seed, Faults: s.faults, Pause: s.calm, Count: s.count}
-	during := shortest
+	nemesis := clustertest.Nemesis{Seed: seed, Faults: s.faults, Pause: s.interval, Count: s.count}
+	during := defaultDuration
 	if *lasting > 0 {
 		nemesis.Count = 0
 		during = *lasting
 	}
 	nemeses := []clustertest.Nemesis{nemesis}
-	if len(s.beside) > 0 {
+	if len(s.concurrent) > 0 {
 		nemesis.Seed = seed + 1
-		nemesis.Faults = s.beside
+		nemesis.Faults = s.concurrent
 		nemeses = append(nemeses, nemesis)
 	}
 	return c, c.Torment(t, s.workload, during, nemeses...)

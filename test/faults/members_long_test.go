@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-func TestMembers_WipedNodeComesBackUnderANewIdentityOnly(t *testing.T) {
+func TestMembers_WipedNodeRejoinsOnlyWithANewID(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
@@ -44,10 +44,10 @@ func TestMembers_WipedNodeComesBackUnderANewIdentityOnly(t *testing.T) {
 	if err := c.WaitSettled(within(t)); err != nil {
 		t.Error(err)
 	}
-	follows(t, n, "k", "meanwhile")
+	awaitValue(t, n, "k", "meanwhile")
 }
 
-func TestMembers_RemovedNodeThatReturnsDisturbsNothing(t *testing.T) {
+func TestMembers_RemovedNodeThatReturnsCausesNoElections(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Nodes = 4
@@ -60,7 +60,7 @@ func TestMembers_RemovedNodeThatReturnsDisturbsNothing(t *testing.T) {
 		}
 	}
 	n.Kill()
-	disturbsNothing(t, c, n, func() {
+	checkNoDisruption(t, c, n, func() {
 		n.Kill() // still running from the previous attempt, if any
 		if err := n.Launch(); err != nil {
 			t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-func TestMembers_NodeThatLostItsLogRefusesToStart(t *testing.T) {
+func TestMembers_NodeThatLostItsLogFailsToStart(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)

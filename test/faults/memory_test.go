@@ -38,17 +38,17 @@ var smallMemory = []string{
 
 // A measuredServer is a server that runs with the smallMemory settings and whose peak resident
 // memory is checked.
-type measured struct {
+type measuredServer struct {
 	single    bool // the node has no peers
 	t         *testing.T
 	node      *clustertest.Node
 	addr      string // address that requests are sent to
-	most      int64  // resident bytes that the formula allows
+	limit     int64  // resident bytes that the formula allows
 	highest   int64
 	lastError atomic.Pointer[error] // the last error reply
 }
 
-func startMeasured(t *testing.T, nodes int) *measured {
+func startMeasured(t *testing.T, nodes int) *measuredServer {
 	t.Parallel()
 	flags := pflag.NewFlagSet("", pflag.PanicOnError)
 	config.ServerTable().AddFlags(flags)
@@ -61,13 +61,13 @@ func startMeasured(t *testing.T, nodes int) *measured {
 		clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Fsync: "never", Args: smallMemory})
 	// The allowance includes garbage that is collected late when the CPU is busy.
 	const codeBytes = 80 << 20
-	most := 2*settings.MemoryLimit + settings.HeapBytes() + codeBytes
-	m := &measured{t: t, node: c.Node(1), most: most, single: nodes == 1}
+	limit := 2*settings.MemoryLimit + settings.HeapBytes() + codeBytes
+	m := &measuredServer{t: t, node: c.Node(1), limit: limit, single: nodes == 1}
 	m.addr = m.node.Addr
 	m.lastError.Store(new(error))
 	t.Cleanup(func() {
 		t.Logf("peak resident memory was %d MiB; the formula allows %d MiB",
-			m.highest>>20, m.most>>20)
+			m.highest>>20, m.limit>>20)
 	})
 	return m
 }
@@ -75,7 +75,7 @@ func startMeasured(t *testing.T, nodes int) *measured {
 var peakLine = regexp.MustCompile(`VmHWM:\s*(\d+) kB`)
 
 // check fails the test if the server's peak resident memory has exceeded the formula.
-func (m *measured) check(what string) {
+func (m *measuredServer) check(what string) {
 	m.t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.node.Pid()))
 	found := peakLine.FindSubmatch(status)
@@ -84,10 +84,10 @@ func (m *measured) check(what string) {
 	}
 	peak, _ := strconv.ParseInt(string(found[1]), 10, 64)
 	m.highest = max(m.highest, peak<<10)
-	if peak<<10 <= m.most {
+	if peak<<10 <= m.limit {
 		return
 	}
-	m.t.Errorf("%.100s: peak resident memory = %d MiB, want at most %d MiB", what, peak>>10, m.most>>20)
+	m.t.Errorf("%.100s: peak resident memory = %d MiB, want at most %d MiB", what, peak>>10, m.limit>>20)
 	// Restart to reset the peak, so that this failure is not blamed on later requests too.
 	if err := m.node.Restart(within(m.t)); err != nil {
 		m.t.Fatal(err)
@@ -95,7 +95,7 @@ func (m *measured) check(what string) {
 }
 
 // send opens a connection and sends requests. The server may close it at any time.
-func (m *measured) send(requests ...[]string) *resptest.Client {
+func (m *measuredServer) send(requests ...[]string) *resptest.Client {
 	conn, err := net.Dial("tcp", m.addr)
 	if err != nil {
 		m.t.Error(err)
@@ -113,7 +113,7 @@ func (m *measured) send(requests ...[]string) *resptest.Client {
 }
 
 // run executes requests on a new connection, and returns how many replies were not errors.
-func (m *measured) run(requests ...[]string) (succeeded int) {
+func (m *measuredServer) run(requests ...[]string) (succeeded int) {
 	conn := m.send(append(slices.Clone(requests), []string{"QUIT"})...)
 	defer conn.Close()
 	for replies := resp.NewReplyReader(conn); ; {
@@ -132,13 +132,13 @@ func (m *measured) run(requests ...[]string) (succeeded int) {
 }
 
 // disruptiveCommands lists the commands that would stop the test or change its conditions.
-var disturbing = []string{"shutdown", "client|pause", "wait", "waitaof", "acl|setuser", "migrate"}
+var disruptiveCommands = []string{"shutdown", "client|pause", "wait", "waitaof", "acl|setuser", "migrate"}
 
 func allCommands() (all []*command.Spec) {
 	for _, spec := range types.Table().All() {
 		all = append(append(all, spec), spec.Subs...)
 	}
-	return slices.DeleteFunc(all, func(s *command.Spec) bool { return slices.Contains(disturbing, s.FullName()) })
+	return slices.DeleteFunc(all, func(s *command.Spec) bool { return slices.Contains(disruptiveCommands, s.FullName()) })
 }
 
 func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
@@ -226,7 +226,7 @@ func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
 // manyClients applies one kind of memory-intensive load at a time from many connections that never
 // read their replies. The server must stay within the formula and keep serving another client's
 // small requests.
-func manyClients(t *testing.T, m *measured) {
+func manyClients(t *testing.T, m *measuredServer) {
 	clients := 60
 	if *lasting > 0 {
 		// buffer-limit allows 682 connections, but connections from earlier loads may still be

@@ -15,7 +15,7 @@ import (
 // With a misconfigured MTU, a node's heartbeats arrive but its large log entries do not. The node
 // looks healthy, yet it cannot commit as a leader. It must give up leadership and try to regain it
 // at increasing intervals.
-func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
+func TestMTU_NodeThatLosesLargePacketsBacksOffFromLeadership(t *testing.T) {
 	t.Parallel()
 	// A preferred leader that is willing to lead regains its partitions within this time.
 	const handBackTime = 3 * time.Second
@@ -81,7 +81,7 @@ func startWrongMTU(t *testing.T) *wrongMTU {
 		t.Fatal(err)
 	}
 	for _, peer := range c.Others(faulty) {
-		c.Link(faulty, peer).Swallow(largestPacket)
+		c.Link(faulty, peer).StallAbove(largestPacket)
 	}
 	c.Event("dropping large packets from %s", faulty)
 	return &wrongMTU{t: t, cluster: c, nodeID: id, began: time.Now(), client: c.Client(t)}

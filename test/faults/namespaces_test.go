@@ -12,7 +12,7 @@ import (
 
 // This test runs each node in its own Linux network namespace, so that the kernel drops the packets
 // rather than a proxy.
-func TestNamespaces_ClusterWhosePacketsAreDroppedKeepsItsPromises(t *testing.T) {
+func TestNamespaces_ClusterStaysConsistentWhenPacketsAreDropped(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()
 	options := three

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-func TestNode_KilledAndRestartedUnderLoadKeepsItsPromises(t *testing.T) {
+func TestNode_StaysConsistentWhenKilledUnderLoad(t *testing.T) {
 	t.Parallel()
 	scenario{
 		faults: []clustertest.Fault{
@@ -21,7 +21,7 @@ func TestNode_KilledAndRestartedUnderLoadKeepsItsPromises(t *testing.T) {
 	}.run(t)
 }
 
-func TestNode_PausedUnderLoadKeepsItsPromises(t *testing.T) {
+func TestNode_StaysConsistentWhenPausedUnderLoad(t *testing.T) {
 	t.Parallel()
 	scenario{
 		workload: history.Workload{Levels: []history.Level{history.Linearizable, history.Session, history.Bounded, history.Local, history.Lease}},
@@ -29,6 +29,6 @@ func TestNode_PausedUnderLoadKeepsItsPromises(t *testing.T) {
 			clustertest.Pause(clustertest.AnyNode, 300*time.Millisecond),
 			clustertest.Stutter(clustertest.AnyNode, 500*time.Millisecond, 20*time.Millisecond),
 		},
-		count: 3, calm: 200 * time.Millisecond,
+		count: 3, interval: 200 * time.Millisecond,
 	}.run(t)
 }

@@ -42,7 +42,7 @@ func peakBytes(t *testing.T, n *clustertest.Node) int64 {
 // checkOverload floods a cluster that has slow disks with far more writes than it can handle. The
 // leader must reject most of them with bounded memory growth, keep the writes that it acknowledged,
 // and recover when the load stops.
-func overloaded(t *testing.T, nodes int) {
+func checkOverload(t *testing.T, nodes int) {
 	t.Parallel()
 	const conns, writes, size = 8, 1500, 16 << 10 // about 190 MiB in total, pipelined
 	c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Partitions: 1, Faulty: true,
@@ -52,7 +52,7 @@ func overloaded(t *testing.T, nodes int) {
 	}
 	leader := c.Node(1)
 	if nodes > 1 {
-		leader = settle(t, c, c.Client(t), "k")
+		leader = putAndFindLeader(t, c, c.Client(t), "k")
 	}
 	before := peakBytes(t, leader)
 	value := strings.Repeat("x", size)
@@ -104,6 +104,6 @@ func overloaded(t *testing.T, nodes int) {
 	}
 }
 
-func TestOverload_BuiltServerUnderTenTimesItsLoadRefusesAndRecovers(t *testing.T) { overloaded(t, 1) }
+func TestOverload_ServerShedsLoadAndRecovers(t *testing.T) { checkOverload(t, 1) }
 
-func TestOverload_ClusterUnderTenTimesItsLoadRefusesAndRecovers(t *testing.T) { overloaded(t, 3) }
+func TestOverload_ClusterShedsLoadAndRecovers(t *testing.T) { checkOverload(t, 3) }

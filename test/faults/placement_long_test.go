@@ -54,7 +54,7 @@ func ledBy(nodes int) func(*wire.ClusterStatus) error {
 }
 
 // crossPartitionScript increments two keys that are in different partitions.
-const apart = "EVAL \"redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])\" 2 @:a @:b"
+const crossPartitionScript = "EVAL \"redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])\" 2 @:a @:b"
 
 func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 	t.Parallel()
@@ -100,7 +100,7 @@ func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
 	t.Parallel()
 	// Use four nodes, because a three-node cluster keeps its leaders together in any case.
 	c := clustertest.Start(t, clustertest.Options{Nodes: 4})
-	k := redisCounter(t, startRouter(t, c).Addr(), 0, apart, false)
+	k := redisCounter(t, startRouter(t, c).Addr(), 0, crossPartitionScript, false)
 	if c.PartitionOf(k.name+":a") == c.PartitionOf(k.name+":b") {
 		t.Fatal("both keys are in the same partition, but the test needs different ones")
 	}

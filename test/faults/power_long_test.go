@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-func TestPowerCut_ClusterWhosePowerIsCutKeepsItsPromises(t *testing.T) {
+func TestPowerCut_ClusterStaysConsistent(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Faulty = true
@@ -20,6 +20,6 @@ func TestPowerCut_ClusterWhosePowerIsCutKeepsItsPromises(t *testing.T) {
 			clustertest.PowerCut(clustertest.AnyLeader, 300*time.Millisecond),
 			clustertest.PowerCutOfAll(100 * time.Millisecond),
 		},
-		count: 3, calm: 300 * time.Millisecond,
+		count: 3, interval: 300 * time.Millisecond,
 	}.run(t)
 }

@@ -91,7 +91,7 @@ func countUp(t *testing.T, counters []*counter) (stop func()) {
 // Clients increment counters through two routers while nodes are killed. A retried write must count
 // exactly once, whichever router retries it and whichever node is the leader. The same holds for
 // transactions of the Go client, with or without a router.
-func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing.T) {
+func TestRouter_AppliesEveryWriteOnceWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
 	routers := []*app.Router{startRouter(t, c), startRouter(t, c)}

@@ -12,16 +12,16 @@ import (
 
 // Whole frames between nodes are duplicated or reordered, which TCP itself never does. Leadership
 // changes at the same time, so some of the frames arrive from an earlier term.
-func TestShuffle_ClusterWhoseFramesAreDoubledAndReorderedKeepsItsPromises(t *testing.T) {
+func TestShuffle_ClusterToleratesDuplicatedAndReorderedFrames(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Sessions = true
 	c, r := scenario{
-		options:  options,
-		workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second, Mix: history.Mix{Get: 3, Put: 2, CompareAndPut: 2, Increment: 3}},
-		faults:   []clustertest.Fault{clustertest.Transfer(), clustertest.Isolate(clustertest.AnyLeader, 1500*time.Millisecond), clustertest.Kill(clustertest.AnyLeader, 100*time.Millisecond)},
-		beside:   []clustertest.Fault{clustertest.Shuffled()},
-		count:    4, calm: 200 * time.Millisecond,
+		options:    options,
+		workload:   history.Workload{Levels: allLevels, Timeout: 20 * time.Second, Mix: history.Mix{Get: 3, Put: 2, CompareAndPut: 2, Increment: 3}},
+		faults:     []clustertest.Fault{clustertest.Transfer(), clustertest.Isolate(clustertest.AnyLeader, 1500*time.Millisecond), clustertest.Kill(clustertest.AnyLeader, 100*time.Millisecond)},
+		concurrent: []clustertest.Fault{clustertest.Shuffled()},
+		count:      4, interval: 200 * time.Millisecond,
 	}.run(t)
 	frames := c.ShuffleFrames(false)
 	t.Logf("%d frames were duplicated or delayed", frames)

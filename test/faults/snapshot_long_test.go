@@ -15,7 +15,7 @@ import (
 // One node's files are corrupted while it is down: first its newest snapshot of a partition, then
 // the middle of its log. The node must either recover the same data as the others or exit with an
 // error that names the file. The other nodes must keep serving throughout.
-func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
+func TestSnapshot_ClusterSurvivesACorruptNode(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
@@ -24,29 +24,29 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	n.Kill()
 	whole := readFiles(t, n.DataDir)
 	name := whole.newest()[0]
-	whole.but(name, damaged(whole[name])).write(t, n.DataDir)
+	whole.with(name, corrupted(whole[name])).write(t, n.DataDir)
 	c.Event("corrupted %s on %s", name, n)
 	mustPut(t, cl, "k", "beside a damaged snapshot")
 	if err := n.Start(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, n, all)
-	follows(t, n, "k", "beside a damaged snapshot")
+	awaitValues(t, n, all)
+	awaitValue(t, n, "k", "beside a damaged snapshot")
 
 	n.Kill()
 	whole = readFiles(t, n.DataDir)
 	logs := whole.named("log/*.wal")
 	name = logs[len(logs)-1]
 	end := len(strings.TrimRight(whole[name], "\x00"))
-	whole.but(name, flipped(whole[name], 4096+(end-4096)/2, 3)).write(t, n.DataDir)
+	whole.with(name, flipBit(whole[name], 4096+(end-4096)/2, 3)).write(t, n.DataDir)
 	c.Event("corrupted %s on %s", name, n)
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
 	}
 	mustPut(t, cl, "k", "beside a damaged log")
-	ended := false
+	exited := false
 	err := clustertest.Poll(within(t), func() error {
-		if ended = !n.Running(); ended {
+		if exited = !n.Running(); exited {
 			return nil
 		}
 		r, err := n.Get(within(t), "k", wire.Local)
@@ -58,13 +58,13 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	switch {
 	case err != nil:
 		t.Fatal(err)
-	case ended:
+	case exited:
 		if code, err := n.ExpectExit(within(t)); err != nil || code != 1 ||
 			!strings.Contains(n.Log(1), filepath.Join(n.DataDir, name)) {
 			t.Errorf("exit code %d, want 1 and an error that names the corrupt segment; log: %s", code, n.Log(1))
 		}
 	default:
-		holds(t, n, all)
+		awaitValues(t, n, all)
 	}
 	mustPut(t, cl, "k", "after")
 }

@@ -24,7 +24,7 @@ func snapshotRounds(t *testing.T, c *clustertest.Cluster, rounds, size int) map[
 			all[k] = v
 		}
 		if round < rounds {
-			snapshots(t, c)
+			snapshotAll(t, c)
 		}
 	}
 	return all
@@ -44,9 +44,9 @@ func (f files) newest() []string {
 }
 
 // corrupted returns text with one bit flipped in the middle.
-func damaged(text string) string { return flipped(text, len(text)/2, 3) }
+func corrupted(text string) string { return flipBit(text, len(text)/2, 3) }
 
-func TestSnapshot_BuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
+func TestSnapshot_ServerRecoversFromCorruptNewestSnapshots(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Fsync: "everysec"})
 	n := c.Node(1)
@@ -55,11 +55,11 @@ func TestSnapshot_BuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
 	whole := readFiles(t, n.DataDir)
 	bad := whole
 	for _, name := range whole.newest() {
-		bad = bad.but(name, damaged(whole[name]))
+		bad = bad.with(name, corrupted(whole[name]))
 	}
 	bad.write(t, n.DataDir)
-	if ok, said := checked(t, n.DataDir); ok || !strings.Contains(said, filepath.Join(n.DataDir, whole.newest()[0])) {
-		t.Errorf("vega-server check: ok = %v, want a failure that names the snapshot; output: %s", ok, said)
+	if ok, output := runCheck(t, n.DataDir); ok || !strings.Contains(output, filepath.Join(n.DataDir, whole.newest()[0])) {
+		t.Errorf("vega-server check: ok = %v, want a failure that names the snapshot; output: %s", ok, output)
 	}
 	if wrong := bad.differences(readFiles(t, n.DataDir)); wrong != "" {
 		t.Errorf("vega-server check modified these files: %s", wrong)
@@ -67,13 +67,13 @@ func TestSnapshot_BuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
 	if err := n.Start(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	shows(t, n, all)
+	checkValues(t, n, all)
 	if aside := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(aside) == 0 {
 		t.Error("no corrupt snapshot was renamed to *.bad")
 	}
 }
 
-func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) {
+func TestSnapshot_ServerFailsToStartWithoutAValidSnapshot(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Fsync: "everysec"})
 	n := c.Node(1)
@@ -89,11 +89,11 @@ func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) 
 	n.Kill()
 	bad := readFiles(t, n.DataDir)
 	for _, name := range bad.named("snapshots/*.snap") {
-		bad = bad.but(name, damaged(bad[name]))
+		bad = bad.with(name, corrupted(bad[name]))
 	}
 	bad.write(t, n.DataDir)
-	if ok, said := checked(t, n.DataDir); ok {
-		t.Errorf("vega-server check did not detect the corruption: %s", said)
+	if ok, output := runCheck(t, n.DataDir); ok {
+		t.Errorf("vega-server check did not detect the corruption: %s", output)
 	}
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) 
 		t.Fatalf("ExpectExit() = %d, %v; want exit code 1", code, err)
 	}
 	// The first startup renamed the corrupt snapshots. Later attempts must not change any files.
-	refused(t, n, "group ", "vega-server check")
+	checkStartupFails(t, n, "group ", "vega-server check")
 	if kept := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(kept) == 0 {
 		t.Error("the corrupt snapshots were deleted, want them kept as *.bad for diagnosis")
 	}

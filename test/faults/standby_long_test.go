@@ -121,7 +121,7 @@ func (s *sites) readAll(ctx context.Context) (checker.State, error) {
 
 // observe reads the standby's data along with the time up to which it claims to be complete. It
 // returns an error until the initial copy has finished.
-func (s *sites) look(ctx context.Context) (m moment, err error) {
+func (s *sites) observe(ctx context.Context) (m moment, err error) {
 	// Trying again is faster than waiting for a node that is down.
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -146,7 +146,7 @@ func (s *sites) awaitFollower() {
 	s.t.Helper()
 	now := time.Now()
 	err := clustertest.Poll(within(s.t), func() error {
-		m, err := s.look(within(s.t))
+		m, err := s.observe(within(s.t))
 		if err == nil && m.since.Before(now) {
 			err = fmt.Errorf("the standby is only complete up to %v", m.since)
 		}
@@ -172,19 +172,19 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 	s.work = traffic.Start(t, s.first.Client(t), traffic.Options{Seed: seed, RESP: s.first.Addrs(), Pause: pause})
 	s.work.Await(50)
 
-	faults, calm := context.WithCancel(t.Context())
-	defer calm()
-	var follower, looker sync.WaitGroup
+	faults, stopFaults := context.WithCancel(t.Context())
+	defer stopFaults()
+	var follower, observer sync.WaitGroup
 	t.Cleanup(follower.Wait)
-	t.Cleanup(looker.Wait)
+	t.Cleanup(observer.Wait)
 	follower.Go(func() { s.follow(faults, rand.New(rand.NewPCG(seed, 1))) })
 	s.awaitFollower()
 	var moments []moment
 	var count atomic.Int64
-	looker.Go(func() {
+	observer.Go(func() {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		for timeutil.Sleep(faults, time.Duration(rng.Int64N(int64(max(40*time.Millisecond, *lasting/100))))) {
-			if m, err := s.look(faults); err == nil {
+			if m, err := s.observe(faults); err == nil {
 				moments = append(moments, m)
 				count.Add(1)
 			}
@@ -203,8 +203,8 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 		both.Wait()
 		t.Logf("%d observations so far", count.Load())
 	}
-	calm()
-	looker.Wait()
+	stopFaults()
+	observer.Wait()
 	s.awaitFollower()
 	complete := end(s)
 	follower.Wait()

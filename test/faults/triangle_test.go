@@ -15,18 +15,18 @@ import (
 )
 
 // availability summarizes how well a cluster served its clients during a period.
-type served struct {
-	asked, answered int
+type availability struct {
+	sent, succeeded int
 	gap             time.Duration // longest time without a reply from some partition
 }
 
-func (s served) String() string {
+func (s availability) String() string {
 	return fmt.Sprintf("%d of %d requests succeeded (%.2f %%); the longest outage of a partition was %v",
-		s.answered, s.asked, 100*float64(s.answered)/float64(s.asked), s.gap.Round(time.Millisecond))
+		s.succeeded, s.sent, 100*float64(s.succeeded)/float64(s.sent), s.gap.Round(time.Millisecond))
 }
 
 // keyPerPartition returns one key for each partition.
-func oneOfEach(c *clustertest.Cluster, partitions int) []string {
+func keyPerPartition(c *clustertest.Cluster, partitions int) []string {
 	keys := make([]string, partitions)
 	for i, found := 0, 0; found < partitions; i++ {
 		key := fmt.Sprint("triangle-", i)
@@ -40,14 +40,14 @@ func oneOfEach(c *clustertest.Cluster, partitions int) []string {
 
 // measureAvailability runs one client per key until ctx is done. Each client alternates between
 // writes and reads, with a timeout of one second per request.
-func serve(ctx context.Context, cl *client.Client, keys []string) served {
+func measureAvailability(ctx context.Context, cl *client.Client, keys []string) availability {
 	var mu sync.Mutex
-	var all served
+	var all availability
 	var clients sync.WaitGroup
 	for _, key := range keys {
 		clients.Go(func() {
-			asked := 0
-			answered := 0
+			sent := 0
+			succeeded := 0
 			gap := time.Duration(0)
 			last := time.Now()
 			for i := 0; ctx.Err() == nil; i++ {
@@ -60,16 +60,16 @@ func serve(ctx context.Context, cl *client.Client, keys []string) served {
 				}
 				cancel()
 				now := time.Now()
-				if asked++; err == nil {
-					answered++
+				if sent++; err == nil {
+					succeeded++
 					gap = max(gap, now.Sub(last))
 					last = now
 				}
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			all.asked += asked
-			all.answered += answered
+			all.sent += sent
+			all.succeeded += succeeded
 			all.gap = max(all.gap, gap, time.Since(last))
 		})
 	}
@@ -84,7 +84,7 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
-	keys := oneOfEach(c, 8)
+	keys := keyPerPartition(c, 8)
 	during := 600 * time.Millisecond
 	if *lasting > 0 {
 		during = *lasting
@@ -106,11 +106,11 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 		c.Event("blocking the links %v", cut)
 		ctx, cancel := context.WithTimeout(t.Context(), during)
 		each(c.Network.Block)
-		got := serve(ctx, cl, keys)
+		got := measureAvailability(ctx, cl, keys)
 		cancel()
 		each(c.Network.Unblock)
 		t.Logf("links %v blocked for %v: %v", cut, during, got)
-		if got.gap > 20*time.Second || got.answered == 0 {
+		if got.gap > 20*time.Second || got.succeeded == 0 {
 			t.Errorf("links %v blocked: the cluster was unavailable for too long: %v", cut, got)
 		}
 		if len(cut) > 1 && got.gap < 200*time.Millisecond {

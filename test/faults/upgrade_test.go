@@ -27,7 +27,7 @@ import (
 )
 
 // This test uses the same clients and history checker as "vega-client check".
-func TestRollingUpgrade_UnderLoadRefusesNothing(t *testing.T) {
+func TestRollingUpgrade_FailsNoRequestsUnderLoad(t *testing.T) {
 	if *older == "" {
 		t.Skip("only with -older: see make test-upgrade")
 	}
@@ -135,7 +135,7 @@ func (u *upgrade) steps() []clustertest.Heal {
 		u.crash(b, *older),
 		u.restart(b, u.newer),
 		u.leadAll(a),
-		u.expectRefusals(c, a, b),
+		u.expectRejections(c, a, b),
 		u.crash(c, *older), // the old build catches up from the new build
 
 		u.crash(a, *older), // rollback: the old build replays the new build's log
@@ -143,13 +143,13 @@ func (u *upgrade) steps() []clustertest.Heal {
 		u.restart(b, u.newer),
 		u.restart(c, u.newer),
 		u.leadAll(a), // new nodes forward to an old leader
-		u.expectRefusals(a, b, c),
+		u.expectRejections(a, b, c),
 
 		func(context.Context) error { u.complete.Store(true); return nil },
 		u.restart(a, u.newer),
 		u.expectAcceptance,
 		u.crash(b, u.newer),
-		u.expectNoWayBack(c),
+		u.expectNoDowngrade(c),
 		u.crash(a, u.newer),
 	}
 }
@@ -187,7 +187,7 @@ func (u *upgrade) leadAll(n *clustertest.Node) clustertest.Heal {
 
 // expectRejections returns a step that waits until the upgraded nodes and the router reject new
 // writes with an error that names the old node.
-func (u *upgrade) expectRefusals(old *clustertest.Node, upgraded ...*clustertest.Node) clustertest.Heal {
+func (u *upgrade) expectRejections(old *clustertest.Node, upgraded ...*clustertest.Node) clustertest.Heal {
 	addresses := []string{u.router}
 	for _, n := range upgraded {
 		addresses = append(addresses, n.Addr)
@@ -229,7 +229,7 @@ func (u *upgrade) expectReplies(
 
 // expectNoDowngrade returns a step that starts the old build after the cluster version has been
 // raised. The old build must not become ready, and must leave the data directory usable.
-func (u *upgrade) expectNoWayBack(n *clustertest.Node) clustertest.Heal {
+func (u *upgrade) expectNoDowngrade(n *clustertest.Node) clustertest.Heal {
 	return func(ctx context.Context) error {
 		if u.from == clusterversion.Newest {
 			return nil
@@ -357,7 +357,7 @@ func (u *upgrade) checkReplicas() {
 			t.Errorf("checking the keys on %s: %v", n, err)
 		}
 	}
-	if code, said := vegaClient(t, u.cluster, "cluster", "verify"); code != 0 {
-		t.Errorf("cluster verify exited with code %d, want 0: %s", code, said)
+	if code, output := vegaClient(t, u.cluster, "cluster", "verify"); code != 0 {
+		t.Errorf("cluster verify exited with code %d, want 0: %s", code, output)
 	}
 }

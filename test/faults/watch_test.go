@@ -71,10 +71,10 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	var watchers, writers sync.WaitGroup
-	watchers.Go(func() { (&counting{t: t, last: map[string]int{}, left: 1}).follow(first, nil) })
+	watchers.Go(func() { (&counterTracker{t: t, last: map[string]int{}, left: 1}).follow(first, nil) })
 	watchers.Go(func() {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		all := &counting{t: t, last: map[string]int{}, left: counters}
+		all := &counterTracker{t: t, last: map[string]int{}, left: counters}
 		for w := every; all.follow(w, func() bool { return rng.IntN(50) > 0 }); {
 			var err error
 			if w, err = cl.WatchPrefix(within(t), "counter-", client.After(w.Position())); err != nil {
@@ -126,7 +126,7 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 }
 
 // A counterTracker records the last value that a watcher has seen for each counter.
-type counting struct {
+type counterTracker struct {
 	t    *testing.T
 	last map[string]int
 	left int // counters whose final value has not been seen
@@ -134,7 +134,7 @@ type counting struct {
 
 // follow checks that each change is the next value of its counter. It returns true if it stopped
 // because more returned false, and false once all counters have finished or a check has failed.
-func (c *counting) follow(w *client.Watcher, more func() bool) (again bool) {
+func (c *counterTracker) follow(w *client.Watcher, more func() bool) (again bool) {
 	for change, err := range w.Changes(c.t.Context()) {
 		if err != nil {
 			c.t.Errorf("Changes() failed: %v", err)

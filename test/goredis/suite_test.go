@@ -40,7 +40,7 @@ const (
 
 // targets lists the deployments that the suite runs against. Each start function returns the
 // address to connect to.
-var places = []struct {
+var targets = []struct {
 	name  string
 	start func(t *testing.T) string
 }{
@@ -62,7 +62,7 @@ func withLargeValues(c *vegadb.Config) { c.MaxValueBytes = vegadb.DefaultConfig(
 func TestSuite_PassesExceptForTheListedTests(t *testing.T) {
 	program, dir := buildSuite(t)
 	found := false
-	for _, place := range places {
+	for _, place := range targets {
 		if *at != "" && *at != place.name {
 			continue
 		}
@@ -72,7 +72,7 @@ func TestSuite_PassesExceptForTheListedTests(t *testing.T) {
 			if address == "" {
 				address = place.start(t)
 			}
-			judge(t, runSuite(t, program, dir, address), readExceptions(t, place.name))
+			checkResults(t, runSuite(t, program, dir, address), readExceptions(t, place.name))
 		})
 	}
 	if !found {
@@ -82,7 +82,7 @@ func TestSuite_PassesExceptForTheListedTests(t *testing.T) {
 
 // checkResults reports tests that fail unexpectedly, tests that pass unexpectedly, and exceptions
 // that match no test.
-func judge(t *testing.T, results []result, exceptions []exception) {
+func checkResults(t *testing.T, results []result, exceptions []exception) {
 	passed := 0
 	used := make([]bool, len(exceptions))
 	for _, r := range results {

@@ -18,7 +18,7 @@ return due`
 
 // checkBacklogMove checks that a script can move a backlog of 20,000 jobs in a 512 MiB container.
 // With 60,000 jobs, the script must fail with a limit error and write nothing.
-func movesABacklogOrWritesNothing(t *testing.T) {
+func checkBacklogMove(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			servers := clustertest.Start(t, clustertest.Options{

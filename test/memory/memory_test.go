@@ -109,7 +109,7 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 	}
 	t.Run("backlog", func(t *testing.T) {
 		rows++
-		movesABacklogOrWritesNothing(t)
+		checkBacklogMove(t)
 	})
 	if rows == 0 {
 		t.Error("the -run pattern does not match any row")

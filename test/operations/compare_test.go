@@ -11,7 +11,7 @@ import (
 
 // masks matches the parts of the output that vary between runs. Counts of nodes, partitions and
 // replicas do not vary, so they are still compared.
-var changing = []struct {
+var masks = []struct {
 	pattern *regexp.Regexp
 	mask    string
 }{
@@ -39,7 +39,7 @@ func masked(output string) []string {
 	var lines []string
 	for line := range strings.Lines(output) {
 		line = strings.Join(strings.Fields(line), " ")
-		for _, c := range changing {
+		for _, c := range masks {
 			line = c.pattern.ReplaceAllString(line, c.mask)
 		}
 		if line != "" {

@@ -28,7 +28,7 @@ type world struct {
 	dir   string
 	bin   string // directory of the fake programs
 	nets  *strings.Replacer
-	space string // network namespace of app
+	netns string // network namespace of app
 
 	mu       sync.Mutex
 	services map[string]*clustertest.Program // keyed by machine and unit; guarded by mu
@@ -41,7 +41,7 @@ func newWorld(t testing.TB) *world {
 	n := 2 * rand.IntN(128)
 	w.nets = strings.NewReplacer("10.0.0.", fmt.Sprintf("198.19.%d.", n), "10.1.0.", fmt.Sprintf("198.19.%d.", n+1))
 	w.connect()
-	w.makeStandIns()
+	w.installFakes()
 	w.serveSystemctl()
 	for _, machine := range []string{operator, app, "db1", "db2", "db3", "db4", "other", "standby"} {
 		w.create(machine)
@@ -53,19 +53,19 @@ func newWorld(t testing.TB) *world {
 // connect creates the network link between the nodes and app, and makes the name db.example resolve
 // to the first three nodes on app.
 func (w *world) connect() {
-	w.space = fmt.Sprintf("vo%x", os.Getpid())
-	names := filepath.Join("/etc/netns", w.space) // "ip netns exec" mounts these files in /etc
+	w.netns = fmt.Sprintf("vo%x", os.Getpid())
+	names := filepath.Join("/etc/netns", w.netns) // "ip netns exec" mounts these files in /etc
 	w.t.Cleanup(func() {
-		clustertest.IP("link delete "+w.space, "netns delete "+w.space)
+		clustertest.IP("link delete "+w.netns, "netns delete "+w.netns)
 		os.RemoveAll(names)
 	})
 	commands := []string{
-		"netns add " + w.space, "link add " + w.space + " type veth peer name eth0 netns " + w.space,
-		"link set " + w.space + " up", "-n " + w.space + " link set lo up", "-n " + w.space + " link set eth0 up",
-		"-n " + w.space + w.nets.Replace(" address add 10.0.0.200/24 dev eth0"),
+		"netns add " + w.netns, "link add " + w.netns + " type veth peer name eth0 netns " + w.netns,
+		"link set " + w.netns + " up", "-n " + w.netns + " link set lo up", "-n " + w.netns + " link set eth0 up",
+		"-n " + w.netns + w.nets.Replace(" address add 10.0.0.200/24 dev eth0"),
 	}
 	for _, address := range strings.Fields(w.nets.Replace("10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4 10.1.0.1 10.1.0.2")) {
-		commands = append(commands, "address add "+address+"/24 dev "+w.space)
+		commands = append(commands, "address add "+address+"/24 dev "+w.netns)
 	}
 	w.must(clustertest.IP(commands...))
 	w.must(os.MkdirAll(names, 0o755))

@@ -23,7 +23,7 @@ import (
 const waitLimit = 5 * time.Minute
 
 func TestMain(m *testing.M) {
-	if play := standIns[filepath.Base(os.Args[0])]; play != nil {
+	if play := fakePrograms[filepath.Base(os.Args[0])]; play != nil {
 		if err := play(os.Args[1:]); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
@@ -213,7 +213,7 @@ func (p *player) run(machine, text string) (string, error) {
 	defer cancel()
 	shell := []string{"sh", "-c", "[ ! -e .variables ] || . ./.variables\nset -e\n" + text + "\nexport -p > .variables"}
 	if machine == app {
-		shell = append([]string{"ip", "netns", "exec", p.w.space}, shell...)
+		shell = append([]string{"ip", "netns", "exec", p.w.netns}, shell...)
 	}
 	cmd := exec.CommandContext(ctx, shell[0], shell[1:]...)
 	cmd.Dir = home

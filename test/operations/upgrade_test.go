@@ -28,7 +28,7 @@ var older = flag.String("older", "", "path to a checkout of the previous release
 // The test follows the upgrade guide under load, including a rollback after two nodes. Afterward,
 // the cluster, a restore of its archive, and its standby must each contain every acknowledged order
 // and a complete search index.
-func TestUpgrade_AsThePageDescribesItLosesNothing(t *testing.T) {
+func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	if *older == "" {
 		t.Fatal("-older is missing: run make test-upgrade")
 	}

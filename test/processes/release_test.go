@@ -12,7 +12,7 @@ import (
 )
 
 // The code that injects disk and clock faults must not be linked into a release build.
-func TestRelease_ReleasedServerCannotBeMadeToFail(t *testing.T) {
+func TestRelease_ServerContainsNoFaultInjection(t *testing.T) {
 	t.Parallel()
 	for _, server := range []struct {
 		path  string

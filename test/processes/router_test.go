@@ -34,12 +34,12 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
+	exited := make(chan error, 1)
 	t.Cleanup(func() { cmd.Process.Kill() })
 	data, admin := addresses(t, stdout)
 	go func() {
 		io.Copy(io.Discard, stdout)
-		ended <- cmd.Wait()
+		exited <- cmd.Wait()
 	}()
 	deadline := time.After(waitLimit)
 	for !ready(t, admin) {
@@ -62,7 +62,7 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 		t.Errorf("read after SIGTERM = %q, %v; want EOF", rest, err)
 	}
 	select {
-	case err := <-ended:
+	case err := <-exited:
 		if err != nil {
 			t.Errorf("the router exited with %v, want exit code 0: %s", err, stderr.String())
 		}

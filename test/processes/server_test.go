@@ -34,13 +34,13 @@ type process struct {
 	stderr      bytes.Buffer
 	addr, admin string
 	lines       []string // standard output up to the "Ready" line
-	ended       chan error
+	exited      chan error
 }
 
 // start runs the server on free ports and waits until it reports that it is ready.
 func start(t *testing.T, path string, args ...string) *process {
 	t.Helper()
-	p := &process{ended: make(chan error, 1)}
+	p := &process{exited: make(chan error, 1)}
 	p.cmd = exec.Command(path, append([]string{"--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0"}, args...)...)
 	p.cmd.Stderr = &p.stderr
 	stdout, err := p.cmd.StdoutPipe()
@@ -65,7 +65,7 @@ func start(t *testing.T, path string, args ...string) *process {
 			go func() {
 				for in.Scan() {
 				}
-				p.ended <- p.cmd.Wait()
+				p.exited <- p.cmd.Wait()
 			}()
 			return p
 		}
@@ -82,7 +82,7 @@ func (p *process) stop(t *testing.T, sig os.Signal) error {
 		t.Fatal(err)
 	}
 	select {
-	case err := <-p.ended:
+	case err := <-p.exited:
 		return err
 	case <-time.After(time.Minute):
 		t.Fatalf("the server did not exit within a minute of signal %v", sig)
@@ -91,7 +91,7 @@ func (p *process) stop(t *testing.T, sig os.Signal) error {
 }
 
 // sendCommand sends one RESP command and returns the reply.
-func ask(t *testing.T, addr string, args ...string) string {
+func sendCommand(t *testing.T, addr string, args ...string) string {
 	t.Helper()
 	c := resptest.Dial(t, addr)
 	defer c.Close()
@@ -105,7 +105,7 @@ func ask(t *testing.T, addr string, args ...string) string {
 
 // checkFails runs the server and checks that it exits with code 1. Its only output must be one line
 // on standard error that contains all of the strings in want.
-func fails(t *testing.T, path string, env []string, want []string, args ...string) {
+func checkFails(t *testing.T, path string, env []string, want []string, args ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -158,7 +158,7 @@ func TestServer_RunsAsAProcess(t *testing.T) {
 	t.Parallel()
 	path := clustertest.Server(t)
 	t.Run("exits with code 0 and keeps its data", func(t *testing.T) { testStopAndRestart(t, path) })
-	t.Run("rejects bad settings without modifying files", func(t *testing.T) { testRefusals(t, path) })
+	t.Run("rejects bad settings without modifying files", func(t *testing.T) { testBadSettings(t, path) })
 	t.Run("rejects a directory or port that is in use", func(t *testing.T) { testSecondServer(t, path) })
 	t.Run("rereads users on SIGHUP", func(t *testing.T) { testReload(t, path) })
 	t.Run("checks and repairs", func(t *testing.T) { testCheck(t, path) })
@@ -168,7 +168,7 @@ func TestServer_RunsAsAProcess(t *testing.T) {
 func testStopAndRestart(t *testing.T, path string) {
 	dir := filepath.Join(t.TempDir(), "data")
 	p := start(t, path, "--data-dir", dir)
-	if got := ask(t, p.addr, "SET", "greeting", "hello"); got != "+OK" {
+	if got := sendCommand(t, p.addr, "SET", "greeting", "hello"); got != "+OK" {
 		t.Fatalf("SET = %q, want +OK", got)
 	}
 	resp, err := http.Get("http://" + p.admin + "/readyz")
@@ -190,7 +190,7 @@ func testStopAndRestart(t *testing.T, path string) {
 	}
 
 	p = start(t, path, "--data-dir", dir)
-	if got := ask(t, p.addr, "STRLEN", "greeting"); got != ":5" {
+	if got := sendCommand(t, p.addr, "STRLEN", "greeting"); got != ":5" {
 		t.Errorf("STRLEN after the restart = %s, want :5", got)
 	}
 	if err := p.stop(t, os.Interrupt); err != nil {
@@ -198,7 +198,7 @@ func testStopAndRestart(t *testing.T, path string) {
 	}
 }
 
-func testRefusals(t *testing.T, path string) {
+func testBadSettings(t *testing.T, path string) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
 	write := func(name, text string) string {
@@ -240,7 +240,7 @@ func testRefusals(t *testing.T, path string) {
 		if !strings.Contains(strings.Join(args, " "), "--data-dir") {
 			args = append(args, "--data-dir", data)
 		}
-		fails(t, path, tc.env, tc.want, args...)
+		checkFails(t, path, tc.env, tc.want, args...)
 	}
 	if after := tree(t, dir); after != before {
 		t.Errorf("a failed startup modified files. Before:\n%s\nAfter:\n%s", before, after)
@@ -252,20 +252,20 @@ func testSecondServer(t *testing.T, path string) {
 	data := filepath.Join(dir, "data")
 	p := start(t, path, "--data-dir", data, "--partitions=8")
 	other := filepath.Join(dir, "other")
-	fails(t, path, nil, []string{data, "in use"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=8", "--data-dir", data)
-	fails(t, path, nil, []string{p.addr, "in use"}, "--addr", p.addr, "--admin-addr=127.0.0.1:0", "--data-dir", other)
-	fails(t, path, nil, []string{p.admin, "in use"}, "--addr=127.0.0.1:0", "--admin-addr", p.admin, "--data-dir", other)
+	checkFails(t, path, nil, []string{data, "in use"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=8", "--data-dir", data)
+	checkFails(t, path, nil, []string{p.addr, "in use"}, "--addr", p.addr, "--admin-addr=127.0.0.1:0", "--data-dir", other)
+	checkFails(t, path, nil, []string{p.admin, "in use"}, "--addr=127.0.0.1:0", "--admin-addr", p.admin, "--data-dir", other)
 	if _, err := os.Stat(other); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the server created %s although its port was in use", other)
 	}
-	if got := ask(t, p.addr, "PING"); got != "+PONG" {
+	if got := sendCommand(t, p.addr, "PING"); got != "+PONG" {
 		t.Errorf("PING to the first server = %s, want +PONG", got)
 	}
 	if err := p.stop(t, syscall.SIGTERM); err != nil {
 		t.Error(err)
 	}
 	before := tree(t, data)
-	fails(t, path, nil, []string{data, "8"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=16", "--data-dir", data)
+	checkFails(t, path, nil, []string{data, "8"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=16", "--data-dir", data)
 	if after := tree(t, data); after != before {
 		t.Errorf("a failed startup modified the directory. Before:\n%s\nAfter:\n%s", before, after)
 	}
@@ -291,10 +291,10 @@ func testReload(t *testing.T, path string) {
 	}
 	write(hash("old"))
 	p := start(t, path, "--in-memory", "--users-file", users)
-	if got := ask(t, p.addr, "AUTH", "old"); got != "+OK" {
+	if got := sendCommand(t, p.addr, "AUTH", "old"); got != "+OK" {
 		t.Fatalf("AUTH with the initial password = %q, want +OK", got)
 	}
-	if got := ask(t, p.addr, "GET", "x"); !strings.HasPrefix(got, "-NOAUTH") {
+	if got := sendCommand(t, p.addr, "GET", "x"); !strings.HasPrefix(got, "-NOAUTH") {
 		t.Errorf("GET without authentication = %q, want NOAUTH", got)
 	}
 	write("not a hash")
@@ -304,12 +304,12 @@ func testReload(t *testing.T, path string) {
 	write(hash("new"))
 	p.cmd.Process.Signal(syscall.SIGHUP)
 	deadline := time.Now().Add(time.Minute)
-	for ask(t, p.addr, "AUTH", "new") != "+OK" {
+	for sendCommand(t, p.addr, "AUTH", "new") != "+OK" {
 		if time.Now().After(deadline) {
 			t.Fatal("the new password was not accepted within a minute of SIGHUP")
 		}
 	}
-	if got := ask(t, p.addr, "AUTH", "old"); !strings.HasPrefix(got, "-WRONGPASS") {
+	if got := sendCommand(t, p.addr, "AUTH", "old"); !strings.HasPrefix(got, "-WRONGPASS") {
 		t.Errorf("AUTH with the old password = %s, want WRONGPASS", got)
 	}
 	if err := p.stop(t, syscall.SIGTERM); err != nil {
@@ -323,8 +323,8 @@ func testReload(t *testing.T, path string) {
 func testCheck(t *testing.T, path string) {
 	data := filepath.Join(t.TempDir(), "data")
 	p := start(t, path, "--data-dir", data)
-	ask(t, p.addr, "SET", "k", "v")
-	fails(t, path, nil, []string{"in use"}, "check", data)
+	sendCommand(t, p.addr, "SET", "k", "v")
+	checkFails(t, path, nil, []string{"in use"}, "check", data)
 	if err := p.stop(t, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -351,7 +351,7 @@ func testShutdown(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	select {
-	case err := <-p.ended:
+	case err := <-p.exited:
 		if err != nil {
 			t.Errorf("the server exited with %v, want exit code 0:\n%s", err, p.stderr.String())
 		}

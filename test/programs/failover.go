@@ -111,7 +111,7 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 	defer log.Close()
 	killing, cancel := context.WithTimeout(ctx, o.failover)
 	defer cancel()
-	kills, leaders, err := group.killAgain(killing, log)
+	kills, leaders, err := group.killRepeatedly(killing, log)
 	for _, q := range queues {
 		err = errors.Join(err, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
 	}

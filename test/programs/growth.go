@@ -15,8 +15,8 @@ const (
 	grownNodes = 5
 	// splitDecisionTime is the longest that a cluster needs to observe its traffic and begin a
 	// split.
-	splitsDecided = 25 * time.Second
-	growthRounds  = 3
+	splitDecisionTime = 25 * time.Second
+	growthRounds      = 3
 )
 
 // A growingCluster is a cluster to which nodes are added one at a time.
@@ -95,7 +95,7 @@ func (c *growingCluster) queueRate(ctx context.Context, nodes int) (float64, err
 		if nodes == len(c.Nodes()) {
 			return nil
 		}
-		defer time.Sleep(splitsDecided)
+		defer time.Sleep(splitDecisionTime)
 		return c.Grow(ctx, nodes)
 	})
 }

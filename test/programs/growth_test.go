@@ -160,16 +160,16 @@ func countWithGoRedis(ctx context.Context, addr string) error {
 		Addr: addr, ClientName: "go-redis", DB: 3, PoolSize: 1, MaxRetries: -1, ReadTimeout: time.Minute,
 	})
 	defer client.Close()
-	uncancelled := context.WithoutCancel(ctx)
+	uncanceled := context.WithoutCancel(ctx)
 	for want := int64(1); ctx.Err() == nil; want++ {
 		commands := client.Pipeline()
 		if want%2 == 0 {
 			commands = client.TxPipeline()
 		}
 		for _, key := range strings.Split("abcdefgh", "") {
-			commands.Incr(uncancelled, key)
+			commands.Incr(uncanceled, key)
 		}
-		replies, err := commands.Exec(uncancelled)
+		replies, err := commands.Exec(uncanceled)
 		if err != nil {
 			return err
 		}

@@ -132,7 +132,7 @@ func runPrograms(ctx context.Context, o options, programs []program, servers []*
 		s.router = daemon.Addr
 		servers = append(servers, s)
 	}
-	var worse []string
+	var regressions []string
 	for i := range programs {
 		p := &programs[i]
 		for _, s := range servers {
@@ -146,20 +146,20 @@ func runPrograms(ctx context.Context, o options, programs []program, servers []*
 			p.Results = append(p.Results, r)
 			// There are no recorded results for a server given with --addr.
 			if !r.Pass && o.addr == "" && passedBefore(record, p.Name, s.name) {
-				worse = append(worse, p.Name+" ("+s.name+")")
+				regressions = append(regressions, p.Name+" ("+s.name+")")
 			}
 		}
 		p.print()
 	}
-	printSums(programs, servers)
+	printTotals(programs, servers)
 	if o.updateDocs {
 		info, err := servers[0].client.InfoMap(ctx, "server").Result()
 		if err := errors.Join(err, writeRecord(programs, info["Server"]["vegadb_version"])); err != nil {
 			return err
 		}
 	}
-	if len(worse) > 0 {
-		return fmt.Errorf("programs that used to pass now fail: %s", strings.Join(worse, ", "))
+	if len(regressions) > 0 {
+		return fmt.Errorf("programs that used to pass now fail: %s", strings.Join(regressions, ", "))
 	}
 	return nil
 }

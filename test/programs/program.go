@@ -92,12 +92,12 @@ var firstLine = regexp.MustCompile(`^(?:<\?php )?(?://|#) (\S+): (.+)\n`)
 
 func findScripts(tools string) ([]program, error) {
 	var programs []program
-	for folder, interpreter := range interpreters(tools) {
-		pins, err := os.ReadFile(pinsOf(folder))
+	for dir, interpreter := range interpreters(tools) {
+		pins, err := os.ReadFile(pinsOf(dir))
 		if err != nil {
 			return nil, err
 		}
-		files, err := filepath.Glob(folder + "/*.*")
+		files, err := filepath.Glob(dir + "/*.*")
 		if err != nil {
 			return nil, err
 		}
@@ -114,7 +114,7 @@ func findScripts(tools string) ([]program, error) {
 			version := regexp.MustCompile(`(?m)^\W*` + regexp.QuoteMeta(library) +
 				`["=: ]+(?:\d:)?([0-9.]*[0-9])`).FindSubmatch(pins)
 			if version == nil {
-				return nil, fmt.Errorf("%s: no version of %s is pinned in %s", file, library, pinsOf(folder))
+				return nil, fmt.Errorf("%s: no version of %s is pinned in %s", file, library, pinsOf(dir))
 			}
 			name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
 			programs = append(programs, program{
@@ -128,8 +128,8 @@ func findScripts(tools string) ([]program, error) {
 
 // pinsOf returns the file that pins the library versions for a script directory. The lookup is per
 // directory because two languages may have libraries with the same name.
-func pinsOf(folder string) string {
-	if folder == "node" {
+func pinsOf(dir string) string {
+	if dir == "node" {
 		return "node/package.json"
 	}
 	return "install.sh"

@@ -17,7 +17,7 @@ func printRate(ctx context.Context, o options) error {
 		return errors.New("--rate requires --addr and exactly one queue name")
 	}
 	s := connect(o.addr, o.addr)
-	if err := s.empty(ctx); err != nil {
+	if err := s.checkEmpty(ctx); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp("", "vegadb-rate-")

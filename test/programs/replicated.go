@@ -22,7 +22,7 @@ import (
 
 // A serverGroup is a set of servers that can survive the loss of one: either a VegaDB cluster, or
 // Redis with a replica and Sentinel.
-type replicated struct {
+type serverGroup struct {
 	name  string
 	nodes []*node
 
@@ -44,7 +44,7 @@ type node struct {
 }
 
 // stop kills all servers and leaves their logs in dir.
-func (g *replicated) stop(dir string) error {
+func (g *serverGroup) stop(dir string) error {
 	for _, d := range slices.Backward(g.daemons) {
 		d.Kill()
 	}
@@ -55,7 +55,7 @@ func (g *replicated) stop(dir string) error {
 }
 
 // version returns a field of the first node's INFO.
-func (g *replicated) version(ctx context.Context, field string) (string, error) {
+func (g *serverGroup) version(ctx context.Context, field string) (string, error) {
 	c := redis.NewClient(&redis.Options{Addr: g.nodes[0].addr})
 	defer c.Close()
 	info, err := c.InfoMap(ctx, "server").Result()
@@ -63,7 +63,7 @@ func (g *replicated) version(ctx context.Context, field string) (string, error) 
 }
 
 // groups maps each group name to the function that starts it.
-var groups = map[string]func(ctx context.Context, o options, dir string) (*replicated, error){
+var groups = map[string]func(ctx context.Context, o options, dir string) (*serverGroup, error){
 	"nodes":      startVegaDB,
 	"spared":     startSpared,
 	"router":     startRouter,
@@ -72,9 +72,9 @@ var groups = map[string]func(ctx context.Context, o options, dir string) (*repli
 }
 
 // startVegaDB starts the cluster described by the options. Clients connect to any running node.
-func startVegaDB(ctx context.Context, o options, dir string) (*replicated, error) {
+func startVegaDB(ctx context.Context, o options, dir string) (*serverGroup, error) {
 	c, err := o.open(ctx, clustertest.Options{Nodes: o.nodes, Partitions: o.partitions, Dir: dir})
-	g := &replicated{cluster: c}
+	g := &serverGroup{cluster: c}
 	if err != nil {
 		return g, err
 	}
@@ -97,7 +97,7 @@ func startVegaDB(ctx context.Context, o options, dir string) (*replicated, error
 // startSpared is like startVegaDB, but clients connect to a single node that is never killed. If
 // jobs are lost with startVegaDB but not here, they were in a reply that was in flight when the
 // client's connection broke.
-func startSpared(ctx context.Context, o options, dir string) (*replicated, error) {
+func startSpared(ctx context.Context, o options, dir string) (*serverGroup, error) {
 	g, err := startVegaDB(ctx, o, dir)
 	if err != nil {
 		return g, err
@@ -110,7 +110,7 @@ func startSpared(ctx context.Context, o options, dir string) (*replicated, error
 
 // startRouter is like startVegaDB, but clients connect through a router that runs alongside them
 // and is never killed.
-func startRouter(ctx context.Context, o options, dir string) (*replicated, error) {
+func startRouter(ctx context.Context, o options, dir string) (*serverGroup, error) {
 	g, err := startVegaDB(ctx, o, dir)
 	if err != nil {
 		return g, err
@@ -140,8 +140,8 @@ func newRouter(o options, c *clustertest.Cluster, dir string) (*clustertest.Daem
 
 // startRedis starts a Redis master, a replica, and a Sentinel that promotes the replica when the
 // master has been unresponsive for one second. Clients connect to the master that Sentinel reports.
-func startRedis(ctx context.Context, o options, dir string) (*replicated, error) {
-	g := new(replicated)
+func startRedis(ctx context.Context, o options, dir string) (*serverGroup, error) {
+	g := new(serverGroup)
 	const synced = "appendonly yes\nappendfsync always\n"
 	var sentinel *clustertest.Daemon
 	for _, config := range []string{
@@ -184,7 +184,7 @@ func startRedis(ctx context.Context, o options, dir string) (*replicated, error)
 }
 
 // startRedisCalm is like startRedis, but each kill waits until the replica has resynchronized.
-func startRedisCalm(ctx context.Context, o options, dir string) (*replicated, error) {
+func startRedisCalm(ctx context.Context, o options, dir string) (*serverGroup, error) {
 	g, err := startRedis(ctx, o, dir)
 	g.name += ", rare failures"
 	g.calm = true
@@ -192,7 +192,7 @@ func startRedisCalm(ctx context.Context, o options, dir string) (*replicated, er
 }
 
 // hasReplica returns an error until the Redis master reports a fully synchronized replica.
-func (g *replicated) hasReplica(ctx context.Context) error {
+func (g *serverGroup) hasReplica(ctx context.Context) error {
 	c := redis.NewClient(&redis.Options{Addr: g.leader(ctx)})
 	defer c.Close()
 	info, err := c.Info(ctx, "replication").Result()
@@ -203,7 +203,7 @@ func (g *replicated) hasReplica(ctx context.Context) error {
 }
 
 // running returns a random node that is not down.
-func (g *replicated) running() *node {
+func (g *serverGroup) running() *node {
 	for {
 		if n := g.nodes[rand.IntN(len(g.nodes))]; n != g.down.Load() {
 			return n
@@ -221,7 +221,7 @@ const (
 // killRepeatedly kills one node at a time with SIGKILL and restarts it, until ctx is done. Two out
 // of three kills target the leader. It returns the number of kills and how many of them hit the
 // leader. All nodes are running when it returns successfully.
-func (g *replicated) killAgain(ctx context.Context, log io.Writer) (kills, leaders int, err error) {
+func (g *serverGroup) killRepeatedly(ctx context.Context, log io.Writer) (kills, leaders int, err error) {
 	for ctx.Err() == nil {
 		leader := g.leader(ctx)
 		victim := g.running()

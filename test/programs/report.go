@@ -25,7 +25,7 @@ func (p *program) print() {
 	}
 }
 
-func printSums(programs []program, servers []*server) {
+func printTotals(programs []program, servers []*server) {
 	for i, s := range servers {
 		ran, passed := 0, 0
 		for _, p := range programs {

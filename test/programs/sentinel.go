@@ -235,7 +235,7 @@ func (w sentinelWriter) check(ctx context.Context, c *redis.Client, planned bool
 	for _, number := range stored {
 		isStored[number] = true
 	}
-	repeated := len(stored) - len(isStored)
+	duplicated := len(stored) - len(isStored)
 	lost := 0
 	for _, number := range acknowledged {
 		if !isStored[number] {
@@ -243,9 +243,9 @@ func (w sentinelWriter) check(ctx context.Context, c *redis.Client, planned bool
 		}
 	}
 	fmt.Printf("  %-10s %5d acknowledged, %d failed, %d duplicated, %d lost\n",
-		w.library, len(acknowledged), strings.Count(rest, "write failed:"), repeated, lost)
-	if lost > 0 || (planned && repeated > 0) {
-		return fmt.Errorf("%s lost %d writes and duplicated %d: %.1000s", w.library, lost, repeated, rest)
+		w.library, len(acknowledged), strings.Count(rest, "write failed:"), duplicated, lost)
+	if lost > 0 || (planned && duplicated > 0) {
+		return fmt.Errorf("%s lost %d writes and duplicated %d: %.1000s", w.library, lost, duplicated, rest)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (o options) open(ctx context.Context, c clustertest.Options) (*clustertest.
 func withServers(ctx context.Context, o options, use func(...*server) error) (err error) {
 	if o.addr != "" {
 		s := connect(o.addr, o.addr)
-		if err := s.empty(ctx); err != nil {
+		if err := s.checkEmpty(ctx); err != nil {
 			return err
 		}
 		return use(s)
@@ -79,7 +79,7 @@ func connectToCluster(c *clustertest.Cluster, n *clustertest.Node) *server {
 }
 
 // checkEmpty returns an error if the server contains data, which the programs would delete.
-func (s *server) empty(ctx context.Context) error {
+func (s *server) checkEmpty(ctx context.Context) error {
 	keyspace, err := s.client.InfoMap(ctx, "keyspace").Result()
 	if err == nil && len(keyspace["Keyspace"]) > 0 {
 		err = errors.New("the database is not empty, and the programs would delete its contents")

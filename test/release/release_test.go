@@ -85,7 +85,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 	})
 }
 
-func TestRelease_IsRefusedForAVersionInDevelopment(t *testing.T) {
+func TestRelease_FailsForADevelopmentVersion(t *testing.T) {
 	if !strings.Contains(version.Release, "-dev") {
 		return // this commit is a release
 	}

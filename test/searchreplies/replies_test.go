@@ -21,7 +21,7 @@ import (
 
 // minEqual is the minimum number of scenarios that must match Redis. It keeps the list of
 // differences from growing without bound.
-const leastEqual = 750
+const minEqual = 750
 
 // A scenario is one line of the recording. See the package comment for its fields.
 type scenario struct {
@@ -93,7 +93,7 @@ func readDifferences(t *testing.T) map[string]string {
 }
 
 // unsupportedError matches the errors with which VegaDB rejects an unsupported feature.
-var refusal = regexp.MustCompile("is not supported by VegaDB|not allowed from script|^EXECABORT")
+var unsupportedError = regexp.MustCompile("is not supported by VegaDB|not allowed from script|^EXECABORT")
 
 // A connection runs scenarios on one node, and reuses the node's state between scenarios where it
 // can.
@@ -101,9 +101,9 @@ type connection struct {
 	t      *testing.T
 	client *resptest.Client
 
-	cursor  string  // from the last reply that contained a cursor
-	refused bool    // a reply reported an unsupported feature
-	setup   [][]any // commands that produced the node's state; nil if unknown
+	cursor   string  // from the last reply that contained a cursor
+	rejected bool    // a reply reported an unsupported feature
+	setup    [][]any // commands that produced the node's state; nil if unknown
 }
 
 func connect(t *testing.T) *connection {
@@ -126,7 +126,7 @@ func (c *connection) send(commands ...[]string) (reply any) {
 		if hasCursor(command) && len(v.Elements) == 2 {
 			c.cursor = fmt.Sprint(v.Elements[1].N)
 		}
-		c.refused = c.refused || (v.Kind == '-' && refusal.Match(v.Bulk))
+		c.rejected = c.rejected || (v.Kind == '-' && unsupportedError.Match(v.Bulk))
 		reply = fromRESP(v)
 	}
 	return reply
@@ -136,14 +136,14 @@ func (c *connection) send(commands ...[]string) (reply any) {
 // previous scenario had the same setup and made no changes.
 func (c *connection) play(s *scenario, protocol string) any {
 	onlyReads := s.command[0] == "FT.SEARCH" || s.command[0] == "FT.AGGREGATE"
-	if onlyReads && !c.refused && c.setup != nil && reflect.DeepEqual(c.setup, s.Setup) {
+	if onlyReads && !c.rejected && c.setup != nil && reflect.DeepEqual(c.setup, s.Setup) {
 		return c.send([]string{"HELLO", protocol}, s.command)
 	}
 	c.setup = nil
 	if onlyReads {
 		c.setup = s.Setup
 	}
-	c.refused = false
+	c.rejected = false
 	pending := [][]string{{"RESET"}, {"FLUSHALL"}, {"ACL", "DELUSER", "app"}, {"HELLO", protocol}}
 	for _, step := range append(convertSetup(s.Setup), slices.Clone(s.command)) {
 		cursorAt := slices.Index(step, "@cursor")
@@ -175,12 +175,12 @@ func convertSetup(setup [][]any) (commands [][]string) {
 	return commands
 }
 
-func TestReplies_AreThoseOfRedisOrListedWithAReason(t *testing.T) {
+func TestReplies_MatchRedisOrAreListedWithAReason(t *testing.T) {
 	scenarios := readScenarios(t)
 	reasons := readDifferences(t)
-	if equal := len(scenarios) - len(reasons); equal < leastEqual {
+	if equal := len(scenarios) - len(reasons); equal < minEqual {
 		t.Errorf("only %d of %d scenarios are expected to match Redis, want at least %d",
-			equal, len(scenarios), leastEqual)
+			equal, len(scenarios), minEqual)
 	}
 	c := connect(t)
 	for _, s := range scenarios {
@@ -199,7 +199,7 @@ func TestReplies_AreThoseOfRedisOrListedWithAReason(t *testing.T) {
 // Most of the RETURN scenarios share an index that uses two options that VegaDB does not support.
 // Here, each option only hides a field, so the replies must be equal once the options and their
 // fields are removed.
-func TestReplies_AboutReturnAreEqualWithoutTheRefusedOptions(t *testing.T) {
+func TestReplies_ReturnScenariosMatchWithoutUnsupportedOptions(t *testing.T) {
 	c := connect(t)
 	unused := []any{"LANGUAGE_FIELD", "lg", "english", "PAYLOAD_FIELD", "pl", "load"}
 	for _, s := range readScenarios(t) {
@@ -229,14 +229,14 @@ func (c *connection) check(s *scenario, reason string) {
 			break
 		}
 	}
-	switch isRefusal := strings.HasPrefix(reason, "Refused"); {
+	switch wantRejected := strings.HasPrefix(reason, "Refused"); {
 	case reason == "" && difference != "":
-		c.t.Errorf("the reply differs from Redis (rejected as unsupported: %v): %s", c.refused, difference)
+		c.t.Errorf("the reply differs from Redis (rejected as unsupported: %v): %s", c.rejected, difference)
 	case reason != "" && difference == "":
 		c.t.Errorf("the reply matches Redis, but testdata/differences.txt lists it under %q", reason)
-	case reason != "" && isRefusal != c.refused:
+	case reason != "" && wantRejected != c.rejected:
 		c.t.Errorf("rejected as unsupported = %v, which contradicts the listed reason %q: %s",
-			c.refused, reason, difference)
+			c.rejected, reason, difference)
 	case reason != "":
 		c.t.Logf("%s\n%s", reason, difference)
 	}

@@ -27,8 +27,8 @@ type rule struct {
 // inRedis lists the differences that also occur in Redis 8.8.
 var inRedis = []rule{
 	{"Lua has its own errors for unknown commands and wrong numbers of arguments", func(d difference) bool {
-		return d.way == lua && d.aspect == reply && refusedByServer.MatchString(d.plain[reply]) &&
-			refusedInLua.MatchString(d.got[reply])
+		return d.way == lua && d.aspect == reply && rejectedByServer.MatchString(d.plain[reply]) &&
+			rejectedInLua.MatchString(d.got[reply])
 	}},
 	{"Lua has one kind of null, and its numbers are floating-point numbers", func(d difference) bool {
 		return d.way == lua && d.aspect == reply && throughLua(d.plain[reply]) == d.got[reply]
@@ -98,10 +98,10 @@ func explain(d difference) string {
 }
 
 var (
-	refusedByServer = regexp.MustCompile(`^-ERR (unknown (sub)?command|wrong number of arguments)`)
-	refusedInLua    = regexp.MustCompile(`^-ERR (Unknown Redis command|Wrong number of args) call`)
-	idleReply       = regexp.MustCompile(`^:\d|^-ERR .* idle-time on`)
-	longInteger     = regexp.MustCompile(`(?m)^:-?\d{16,}`)
+	rejectedByServer = regexp.MustCompile(`^-ERR (unknown (sub)?command|wrong number of arguments)`)
+	rejectedInLua    = regexp.MustCompile(`^-ERR (Unknown Redis command|Wrong number of args) call`)
+	idleReply        = regexp.MustCompile(`^:\d|^-ERR .* idle-time on`)
+	longInteger      = regexp.MustCompile(`(?m)^:-?\d{16,}`)
 )
 
 // throughLua returns reply as it would look after conversion to Lua and back.

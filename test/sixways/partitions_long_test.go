@@ -12,7 +12,7 @@ import (
 )
 
 // Only the replies are compared, because events from different partitions are not ordered.
-func TestCommands_GetTheRepliesOfOneNodeFromTwelvePartitions(t *testing.T) {
+func TestCommands_ReplyTheSameWithTwelvePartitions(t *testing.T) {
 	steps := readSteps(t)
 	now := time.Now().Truncate(time.Second).Round(0)
 	for _, w := range []way{plain, multi, besideScript, lua, native} {
@@ -47,7 +47,7 @@ func replies(t *testing.T, w way, s server, steps []step) []outcome {
 			s.advance(st.advance)
 			continue
 		}
-		outcomes[i] = outcome{reply: withoutChance(st.args, send(st.args))}
+		outcomes[i] = outcome{reply: sortRandomReply(st.args, send(st.args))}
 	}
 	return outcomes
 }

@@ -86,19 +86,19 @@ func run(t *testing.T, w way, steps []step, now time.Time) []outcome {
 			s.advance(st.advance)
 			continue
 		}
-		answer := withoutChance(st.args, send(st.args))
+		text := sortRandomReply(st.args, send(st.args))
 		outcomes[i] = o.collect()
-		outcomes[i][reply] = answer
+		outcomes[i][reply] = text
 	}
 	return outcomes
 }
 
 // sortRandomReply sorts the elements of a reply whose order is random, so that it can be compared.
-func withoutChance(args []string, answer string) string {
-	if strings.EqualFold(args[0], "spop") && answer[0] == '*' {
-		return fmt.Sprint(slices.Sorted(slices.Values(resptest.Strings(answer))))
+func sortRandomReply(args []string, text string) string {
+	if strings.EqualFold(args[0], "spop") && text[0] == '*' {
+		return fmt.Sprint(slices.Sorted(slices.Values(resptest.Strings(text))))
 	}
-	return answer
+	return text
 }
 
 // compare reports the differences that no rule explains. It records in used the rules that

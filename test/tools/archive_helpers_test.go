@@ -54,7 +54,7 @@ func (w *world) inject(fault func(path string) error) { w.fault.Store(&fault) }
 func (w *world) heal()                                { w.inject(func(string) error { return nil }) }
 
 // failPaths makes every request whose path contains part fail. An empty part matches all requests.
-func (w *world) refuse(part string) {
+func (w *world) failPaths(part string) {
 	w.inject(func(path string) error {
 		if strings.Contains(path, part) {
 			return errDown
@@ -263,7 +263,7 @@ type file struct {
 }
 
 // files returns a partition's objects whose names have the given suffix, in ascending order.
-func (w *world) files(partition int, ending string) (all []file) {
+func (w *world) files(partition int, suffix string) (all []file) {
 	dirs := []backup.Folder{w.dir.Sub(fmt.Sprintf("p%05d", partition))}
 	for i := 0; i < len(dirs); i++ {
 		for _, name := range must(dirs[i].List()) {
@@ -273,7 +273,7 @@ func (w *world) files(partition int, ending string) (all []file) {
 			all = append(all, file{dirs[i], name})
 		}
 	}
-	return slices.DeleteFunc(all, func(f file) bool { return !strings.HasSuffix(f.name, ending) })
+	return slices.DeleteFunc(all, func(f file) bool { return !strings.HasSuffix(f.name, suffix) })
 }
 
 func (f file) read() []byte {

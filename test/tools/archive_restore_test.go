@@ -23,7 +23,7 @@ import (
 // A base snapshot of partition 1 contains its half of a transaction, but the other half never
 // reaches the archive. A restore must not use that base, or it would apply only part of the
 // transaction.
-func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
+func TestRestore_SkipsABaseWithAPartialTransaction(t *testing.T) {
 	for name, nodes := range map[string]int{"a single node": 1, "a cluster": 2, "a node joins": 1} {
 		bubble.Run(t, name, func(t *testing.T) {
 			w := newWorld(t)
@@ -42,7 +42,7 @@ func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
 				}
 				return nil
 			})
-			w.refuse("p00000")
+			w.failPaths("p00000")
 			suite.EventuallySucceeds(w, func() error { return w.tryWrite("torn") })
 			if name == "a node joins" {
 				must(cluster.Add())
@@ -65,7 +65,7 @@ func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
 	}
 }
 
-func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
+func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -91,12 +91,12 @@ func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
 
 		f := objects[len(objects)-2]
 		content := f.read()
-		for name, damaged := range map[string][]byte{
+		for name, corrupt := range map[string][]byte{
 			"cut": content[:len(content)-1], "empty": nil, "from another partition": w.files(0, ".records")[1].read(),
 			"changed": slices.Concat(content[:5], []byte{content[5] ^ 1}, content[6:]),
 		} {
 			t.Log(name)
-			f.replace(damaged)
+			f.replace(corrupt)
 			_, err := w.valuesAt(undo.Latest())
 			w.expectError(err, f.dir.Path(f.name)+" is damaged")
 			w.expectError(w.problems(), f.dir.Path(f.name)+" is damaged")
@@ -115,7 +115,7 @@ func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
 	})
 }
 
-func TestReader_NamesAChildWithoutObjects(t *testing.T) {
+func TestReader_ReportsAChildPartitionWithoutObjects(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -124,7 +124,7 @@ func TestReader_NamesAChildWithoutObjects(t *testing.T) {
 		w.write("before")
 		w.awaitUploads()
 		child := len(w.open().Ends)
-		w.refuse(fmt.Sprintf("p%05d", child))
+		w.failPaths(fmt.Sprintf("p%05d", child))
 		split(w, w.db, 0)
 		suite.EventuallySucceeds(w, func() error {
 			if err := w.problems(); !strings.Contains(fmt.Sprint(err), fmt.Sprint("partition ", child)) {
@@ -140,7 +140,7 @@ func TestReader_NamesAChildWithoutObjects(t *testing.T) {
 
 // A restore plan reports the latest time up to which every partition is complete. An idle partition
 // must not hold that time back, but a partition whose uploads fail must.
-func TestRestore_NamesTheLastMomentThatAllPartitionsHave(t *testing.T) {
+func TestRestore_ReportsTheLatestCompleteTime(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			w := newWorld(t)
@@ -157,7 +157,7 @@ func TestRestore_NamesTheLastMomentThatAllPartitionsHave(t *testing.T) {
 				return nil
 			})
 
-			w.refuse("p00001")
+			w.failPaths("p00001")
 			w.do("SET", "a", "lost")
 			lostAt := time.Now().Add(traffic.ClockError)
 			w.awaitProblem(errDown.Error())

@@ -63,7 +63,7 @@ func TestStatus_FailsUntilALostObjectIsReplaced(t *testing.T) {
 		w.set("archive", place)
 		w.write("1")
 		w.awaitUploads()
-		w.refuse(".snap")
+		w.failPaths(".snap")
 		removeAll(w.dir.Sub("p00001"))
 		w.awaitProblem("partition 1")
 		w.heal()
@@ -72,7 +72,7 @@ func TestStatus_FailsUntilALostObjectIsReplaced(t *testing.T) {
 	})
 }
 
-func TestStatus_FailsUntilANewPlaceHasItsFirstUploads(t *testing.T) {
+func TestStatus_FailsUntilANewLocationHasItsFirstUploads(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -87,7 +87,7 @@ func TestStatus_FailsUntilANewPlaceHasItsFirstUploads(t *testing.T) {
 // Each node sees its own directory containing the archive's marker, as could happen after a lost
 // mount. Every node therefore finds everything that it uploaded, yet the status must still report a
 // problem.
-func TestStatus_FailsIfTheNodesSeeDifferentFolders(t *testing.T) {
+func TestStatus_FailsIfTheNodesSeeDifferentDirectories(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -31,7 +31,7 @@ const archivedLibrary = "#!lua name=lib\nredis.register_function('hello', functi
 
 // After its node is gone, the archive must still provide the FLUSHALL event and the state before
 // it, and a new node must be able to import all keys and functions from it.
-func TestArchive_OutlastsASingleNodeWithAllItsData(t *testing.T) {
+func TestArchive_RestoresAllDataOfALostSingleNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -79,7 +79,7 @@ func TestArchive_OutlastsASingleNodeWithAllItsData(t *testing.T) {
 	})
 }
 
-func TestArchive_OfAnIdleNodeGetsOnlyItsProgress(t *testing.T) {
+func TestArchive_IdleNodeUploadsOnlyProgressReports(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -103,13 +103,13 @@ func TestArchive_OfAnIdleNodeGetsOnlyItsProgress(t *testing.T) {
 	})
 }
 
-func TestSetting_RefusesAPlaceThatCannotWork(t *testing.T) {
+func TestSetting_RejectsAnUnusableArchiveLocation(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.start(t.TempDir())
 		w.expectError(w.trySet("archive", "relative/path"), "absolute path")
-		w.refuse("")
+		w.failPaths("")
 		w.expectError(w.trySet("archive", place), errDown.Error())
 		w.heal()
 		must(w.dir.Make())
@@ -135,7 +135,7 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 		work := traffic.Start(t, w.db, traffic.Options{Seed: seed, Pause: 40 * time.Millisecond})
 		work.Await(20)
 
-		w.refuse("")
+		w.failPaths("")
 		w.awaitError(errDown.Error())
 		suite.EventuallySucceeds(w, func() error {
 			topology, err := w.db.Topology(t.Context())
@@ -183,7 +183,7 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 		before := w.write("before")
 		w.write("last archived")
 		w.awaitUploads()
-		w.refuse("")
+		w.failPaths("")
 		within := w.write("never archived")
 		w.write("only in a base")
 		must(0, node.Snapshot(t.Context()))
@@ -315,7 +315,7 @@ func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 
 // A node is restarted from an old copy of its data directory, which forks the archive. Both
 // timelines must stay restorable, and archiving must resume on the one that the operator chooses.
-func TestArchive_KeepsBothTimelinesOfANodeThatWasSetBack(t *testing.T) {
+func TestArchive_KeepsBothTimelinesAfterARollback(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -331,7 +331,7 @@ func TestArchive_KeepsBothTimelinesOfANodeThatWasSetBack(t *testing.T) {
 		w.awaitUploads()
 		vegadbtest.Stop(t, node)
 
-		w.refuse("") // until the copy's log is longer than the archive
+		w.failPaths("") // until the copy's log is longer than the archive
 		node = w.start(copied)
 		for range 3 {
 			w.write("copy")
@@ -405,7 +405,7 @@ func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
 	}
 }
 
-func TestUpload_BeginsAgainIfTheStoreLosesIt(t *testing.T) {
+func TestUpload_RestartsIfTheStoreLosesIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -74,7 +74,7 @@ func (h hookedAPI) Forward(ctx context.Context, partition int, req *wire.Request
 		return err
 	}
 	// Request small pieces, so that the hook has many chances to intervene.
-	body.Most = 300
+	body.MaxBytes = 300
 	small := *req
 	small.Body = body.Append(nil)
 	return h.API.Forward(ctx, partition, &small, reply)

@@ -19,7 +19,7 @@ import (
 
 // Keys and values are as large as a node accepts, and the collections are larger than a log record.
 // All of them must survive a backup and restore.
-func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
+func TestRestore_AcceptsMaximumSizeKeysAndValues(t *testing.T) {
 	t.Parallel()
 	const maxValue = 256 << 10
 	small := func(c *vegadb.Config) { c.MaxValueBytes, c.LogSegmentBytes = maxValue, 4<<20 }

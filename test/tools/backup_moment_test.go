@@ -31,7 +31,7 @@ func execute(t *testing.T, db *client.Client, args ...string) {
 
 // checkPointInTime takes backups while a client sets twelve keys to 1 in order, then to 2, and so
 // on. In any consistent state, the values are therefore equal except for at most one downward step.
-func checkOneMoment(t *testing.T, db *client.Client) {
+func checkPointInTime(t *testing.T, db *client.Client) {
 	const keys = 12
 	round := func(n int) {
 		for k := range keys {
@@ -69,16 +69,16 @@ func checkOneMoment(t *testing.T, db *client.Client) {
 	}
 }
 
-func TestBackup_OfASingleNodeIsOneMoment(t *testing.T) {
-	checkOneMoment(t, serve(t, 6))
-	checkOneMoment(t, serve(t, 6, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() }))
+func TestBackup_OfASingleNodeIsAPointInTime(t *testing.T) {
+	checkPointInTime(t, serve(t, 6))
+	checkPointInTime(t, serve(t, 6, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() }))
 }
 
-func TestBackup_OfAClusterIsOneMoment(t *testing.T) {
+func TestBackup_OfAClusterIsAPointInTime(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 3)
 		db := inprocess.Open(t, client.Options{Addresses: nodes.Addrs(), Timeout: 30 * time.Second})
-		checkOneMoment(t, db)
+		checkPointInTime(t, db)
 	})
 }

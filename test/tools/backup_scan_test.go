@@ -74,7 +74,7 @@ func expectCopy(t *testing.T, original *client.Client, place string) {
 
 // synchronize sends the given commands followed by SYNC. It returns the RDB file, or the first
 // error reply.
-func synchronize(t *testing.T, addr string, commands ...string) (file []byte, refusal string) {
+func synchronize(t *testing.T, addr string, commands ...string) (file []byte, errReply string) {
 	t.Helper()
 	conn, err := bubble.Dial(t, addr)
 	if err != nil {
@@ -107,10 +107,10 @@ func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 		db := connect(t, cluster.Addrs()...)
 		fillTypes(t, db)
 		for _, addr := range []string{cluster.RedisClusterAddrs()[0], cluster.Addrs()[1]} {
-			file, refusal := synchronize(t, addr, fileOnly)
+			file, errReply := synchronize(t, addr, fileOnly)
 			path := filepath.Join(t.TempDir(), "dump.rdb")
-			if err := os.WriteFile(path, file, 0o600); err != nil || refusal != "" {
-				t.Fatalf("WriteFile returned %v and SYNC returned the error %q, want no errors", err, refusal)
+			if err := os.WriteFile(path, file, 0o600); err != nil || errReply != "" {
+				t.Fatalf("WriteFile returned %v and SYNC returned the error %q, want no errors", err, errReply)
 			}
 			expectCopy(t, db, path)
 		}
@@ -121,7 +121,7 @@ func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 	})
 }
 
-func TestSync_RefusesReplicasAndUsersWithoutTheRight(t *testing.T) {
+func TestSync_RejectsReplicasAndUnauthorizedUsers(t *testing.T) {
 	addr := vegadbtest.Start(t).Addr()
 	for want, commands := range map[string][]string{
 		"-ERR SYNC is only for redis-cli --rdb of version 6.2 or later. Instead of --cluster backup": {},
@@ -139,7 +139,7 @@ func TestSync_RefusesReplicasAndUsersWithoutTheRight(t *testing.T) {
 
 // A partition loses its snapshot in the middle of a scan. If no entries have been delivered yet,
 // the scan can start over. Otherwise it must fail with ErrInterrupted.
-func TestScan_NeverMixesTwoMoments(t *testing.T) {
+func TestScan_NeverMixesTwoPointsInTime(t *testing.T) {
 	db := serve(t, 2)
 	fill(t, db, 50)
 	for partition, want := range []error{nil, backup.ErrInterrupted} {
@@ -164,7 +164,7 @@ func TestScan_NeverMixesTwoMoments(t *testing.T) {
 	}
 }
 
-func TestImport_LoadsABackupUnlessItIsDamaged(t *testing.T) {
+func TestImport_LoadsABackupUnlessItIsCorrupt(t *testing.T) {
 	db := serve(t, 2)
 	dir := t.TempDir()
 	fillTypes(t, db)

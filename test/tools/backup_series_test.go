@@ -40,7 +40,7 @@ func wantSeries(t *testing.T, fs vfs.FS, want ...string) {
 	}
 }
 
-func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
+func TestSeries_RemovesOldBackupsOnlyAfterANewOneIsComplete(t *testing.T) {
 	db := serve(t, 2)
 	fs := vfs.NewMem()
 	fill(t, db, 10)
@@ -156,7 +156,7 @@ func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
 
 // The test simulates a power loss before each disk change while a new backup replaces an old one.
 // At least one complete backup must always remain.
-func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
+func TestSeries_PowerLossKeepsACompleteBackup(t *testing.T) {
 	db := serve(t, 2)
 	disk := vfs.NewMem()
 	fill(t, db, 10)

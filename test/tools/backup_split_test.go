@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestBackup_AfterOrDuringASplitLacksNothing(t *testing.T) {
+func TestBackup_IsCompleteAfterOrDuringASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 3)

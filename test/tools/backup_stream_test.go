@@ -42,7 +42,7 @@ func extract(t *testing.T, archive io.Reader, fs vfs.FS, dir string) error {
 	}
 }
 
-func TestArchive_IsABackupAlsoWhenLeadersChange(t *testing.T) {
+func TestArchive_StreamedBackupSurvivesLeaderChanges(t *testing.T) {
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	want := fill(t, db, 300)
 	var forgotten atomic.Int64

@@ -24,7 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-func TestBackup_HoldsWhatTheClusterHeld(t *testing.T) {
+func TestBackup_ContainsAllEntries(t *testing.T) {
 	for name, options := range map[string][]func(*vegadb.Config){
 		"in memory": nil,
 		"on disk":   {func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() }},
@@ -120,21 +120,21 @@ func interrupt(t *testing.T, db backup.Cluster, fs vfs.FS) {
 func resume(t *testing.T, db backup.Cluster, fs vfs.FS) string {
 	t.Helper()
 	var mu sync.Mutex
-	asked := map[int]bool{}
+	requested := map[int]bool{}
 	_, err := backup.Take(t.Context(),
 		hooked(db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
 			mu.Lock()
 			defer mu.Unlock()
-			asked[partition] = true
+			requested[partition] = true
 			return false, nil
 		}), backup.Local(fs, "/b"), backup.Options{Resume: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprint(slices.Sorted(maps.Keys(asked)))
+	return fmt.Sprint(slices.Sorted(maps.Keys(requested)))
 }
 
-func TestBackup_InterruptedBackupIsKnownAndResumed(t *testing.T) {
+func TestBackup_InterruptedBackupIsDetectedAndResumed(t *testing.T) {
 	db := serve(t, 6)
 	want := fill(t, db, 600)
 	fs := vfs.NewMem()
@@ -146,13 +146,13 @@ func TestBackup_InterruptedBackupIsKnownAndResumed(t *testing.T) {
 		t.Errorf("Take without Resume = %v, want ErrIncomplete", err)
 	}
 	execute(t, db, "SET", "late", "1") // after the backup's point in time
-	if asked := resume(t, db, fs); asked != "[3 4 5]" {
-		t.Errorf("the resumed backup requested partitions %s, want [3 4 5]", asked)
+	if requested := resume(t, db, fs); requested != "[3 4 5]" {
+		t.Errorf("the resumed backup requested partitions %s, want [3 4 5]", requested)
 	}
 	equal(t, contents(t, open(t, fs, "/b")), want)
 }
 
-func TestBackup_ResumedWithoutASnapshotOfItsMomentTakesANewMoment(t *testing.T) {
+func TestBackup_ResumeStartsOverIfASnapshotIsGone(t *testing.T) {
 	db := serve(t, 6)
 	want := fill(t, db, 600)
 	fs := vfs.NewMem()
@@ -163,13 +163,13 @@ func TestBackup_ResumedWithoutASnapshotOfItsMomentTakesANewMoment(t *testing.T) 
 		want[key] = "new"
 		execute(t, db, "SET", key, "new")
 	}
-	if asked := resume(t, db, fs); asked != "[0 1 2 3 4 5]" {
-		t.Errorf("the resumed backup requested partitions %s, want all six", asked)
+	if requested := resume(t, db, fs); requested != "[0 1 2 3 4 5]" {
+		t.Errorf("the resumed backup requested partitions %s, want all six", requested)
 	}
 	equal(t, contents(t, open(t, fs, "/b")), want)
 }
 
-func TestBackup_IsResumedFromItsOwnClusterAlone(t *testing.T) {
+func TestBackup_ResumesOnlyFromTheSameCluster(t *testing.T) {
 	fs := vfs.NewMem()
 	ctx, cancel := context.WithCancel(t.Context())
 	_, err := backup.Take(ctx, hooked(serve(t, 2), func(p int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
@@ -186,7 +186,7 @@ func TestBackup_IsResumedFromItsOwnClusterAlone(t *testing.T) {
 	}
 }
 
-func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
+func TestBackup_SurvivesLeaderChanges(t *testing.T) {
 	t.Parallel()
 	// Use a real disk, to check that the files of an abandoned backup do not block a new one.
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
@@ -218,9 +218,9 @@ func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 	equal(t, contents(t, open(t, fs, "/b")), want)
 }
 
-func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
+func TestBackup_FailsWhenAPartitionCannotBeServed(t *testing.T) {
 	db := serve(t, 3)
-	for name, answer := range map[string]func(reply *wire.Response) error{
+	for name, respond := range map[string]func(reply *wire.Response) error{
 		"no leader":     func(*wire.Response) error { return &client.Error{Status: client.Status(wire.Unavailable)} },
 		"no permission": func(r *wire.Response) error { *r = wire.Response{Status: wire.PermissionDenied}; return nil },
 		"disk full": func(r *wire.Response) error {
@@ -239,7 +239,7 @@ func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 			fs := vfs.NewMem()
 			_, err := backup.Take(t.Context(),
 				hooked(db, func(p int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
-					return p == 1, answer(reply)
+					return p == 1, respond(reply)
 				}), backup.Local(fs, "/b"), backup.Options{RetryTimeout: time.Millisecond, Parallel: 1})
 			if err == nil || !strings.Contains(err.Error(), "partition 1: ") {
 				t.Errorf("Take returned %v, want an error that names partition 1", err)
@@ -260,7 +260,7 @@ func piece(token, size uint64, data string) []byte {
 	return append(p.AppendHeader(nil), data...)
 }
 
-func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
+func TestBackup_FailedStartLeavesNothing(t *testing.T) {
 	db := serve(t, 2)
 	fs := vfs.NewMem()
 	if err := fs.MkdirAll("/there"); err != nil {
@@ -289,10 +289,10 @@ func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 
 // The test simulates a power loss before each disk change of a backup that fails to start. No
 // leftover file may make a later backup.Take mistake the directory for someone else's.
-func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
+func TestBackup_FailedStartCanBeRetriedAfterPowerLoss(t *testing.T) {
 	t.Parallel()
 	db := serve(t, 2)
-	refused := hooked(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+	denied := hooked(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 		*reply = wire.Response{Status: wire.PermissionDenied}
 		return true, nil
 	})
@@ -307,7 +307,7 @@ func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err := backup.Take(t.Context(), refused, backup.Local(fs, "/b"), backup.Options{}); !errors.Is(err, client.ErrPermission) {
+		if _, err := backup.Take(t.Context(), denied, backup.Local(fs, "/b"), backup.Options{}); !errors.Is(err, client.ErrPermission) {
 			t.Fatal(err)
 		}
 		for i, clone := range clones {
@@ -320,7 +320,7 @@ func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 
 // The test simulates a power loss before each disk change. The backup must then be either complete
 // and intact, or recognizably incomplete.
-func TestBackup_PowerCutLeavesACompleteBackupOrNone(t *testing.T) {
+func TestBackup_PowerLossLeavesACompleteBackupOrNone(t *testing.T) {
 	db := serve(t, 3)
 	want := fill(t, db, 50)
 	disk := vfs.NewMem()
@@ -367,7 +367,7 @@ func TestBackup_PowerCutLeavesACompleteBackupOrNone(t *testing.T) {
 	}
 }
 
-func TestBackup_FullDiskIsSaidAndLeavesNoCompleteBackup(t *testing.T) {
+func TestBackup_FullDiskIsReportedAndLeavesNoCompleteBackup(t *testing.T) {
 	db := serve(t, 3)
 	fill(t, db, 2000)
 	m, err := backup.Take(t.Context(), db, backup.Local(vfs.NewMem(), "/b"), backup.Options{})
@@ -384,7 +384,7 @@ func TestBackup_FullDiskIsSaidAndLeavesNoCompleteBackup(t *testing.T) {
 	}
 }
 
-func TestBackup_DamageIsNamedByFile(t *testing.T) {
+func TestBackup_CorruptionErrorsNameTheFile(t *testing.T) {
 	db := serve(t, 3)
 	fill(t, db, 300)
 	taken := vfs.NewMem()
@@ -403,7 +403,7 @@ func TestBackup_DamageIsNamedByFile(t *testing.T) {
 		}
 		return info.Size
 	}
-	for name, damage := range map[string]func(fs *vfs.Mem) error{
+	for name, corrupt := range map[string]func(fs *vfs.Mem) error{
 		"header bit flip": func(fs *vfs.Mem) error { flip(t, fs, victim, 20); return nil },
 		"middle bit flip": func(fs *vfs.Mem) error { flip(t, fs, victim, size(fs)/2); return nil },
 		"footer bit flip": func(fs *vfs.Mem) error { flip(t, fs, victim, size(fs)-3); return nil },
@@ -416,7 +416,7 @@ func TestBackup_DamageIsNamedByFile(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := taken.CrashClone(nil)
-			if err := damage(fs); err != nil {
+			if err := corrupt(fs); err != nil {
 				t.Fatal(err)
 			}
 			b, err := backup.Open(backup.Local(fs, "/b"))
@@ -424,7 +424,7 @@ func TestBackup_DamageIsNamedByFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			problems, err := b.Verify(t.Context(), nil)
-			if err != nil || len(problems) != 1 || !errors.Is(problems[0], backup.ErrDamaged) || !strings.Contains(problems[0].Error(), victim) {
+			if err != nil || len(problems) != 1 || !errors.Is(problems[0], backup.ErrCorrupt) || !strings.Contains(problems[0].Error(), victim) {
 				t.Errorf("Verify = %v, %v; want one ErrCorrupt that names the file", problems, err)
 			}
 			var last error
@@ -476,7 +476,7 @@ func readFile(fs vfs.FS, path string) ([]byte, error) {
 	return text, err
 }
 
-func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
+func TestBackup_RejectsInvalidManifests(t *testing.T) {
 	db := serve(t, 2)
 	fs := vfs.NewMem()
 	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); err != nil {
@@ -491,17 +491,17 @@ func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
 		from, to string
 		want     error
 	}{
-		"another format":        {"vega-backup", "tar", backup.ErrDamaged},
+		"another format":        {"vega-backup", "tar", backup.ErrCorrupt},
 		"a newer version":       {`"version": 1`, `"version": 3`, backup.ErrNewer},
-		"no version":            {`"version": 1`, `"version": 0`, backup.ErrDamaged},
-		"no partitions":         {`"partitions": 2`, `"partitions": 0`, backup.ErrDamaged},
-		"too many partitions":   {`"partitions": 2`, `"partitions": 3`, backup.ErrDamaged},
-		"a duplicate partition": {`"partition": 1,`, `"partition": 0,`, backup.ErrDamaged},
-		"a path":                {`"partition-00001.snap"`, `"../partition-00001.snap"`, backup.ErrDamaged},
-		"an invalid cluster ID": {`"cluster_id": "`, `"cluster_id": "x`, backup.ErrDamaged},
-		"an invalid checksum":   {`"sha256": "`, `"sha256": "00`, backup.ErrDamaged},
-		"not JSON":              {`{`, `[`, backup.ErrDamaged},
-		"trailing data":         {"\n}\n", "\n}\n{}", backup.ErrDamaged},
+		"no version":            {`"version": 1`, `"version": 0`, backup.ErrCorrupt},
+		"no partitions":         {`"partitions": 2`, `"partitions": 0`, backup.ErrCorrupt},
+		"too many partitions":   {`"partitions": 2`, `"partitions": 3`, backup.ErrCorrupt},
+		"a duplicate partition": {`"partition": 1,`, `"partition": 0,`, backup.ErrCorrupt},
+		"a path":                {`"partition-00001.snap"`, `"../partition-00001.snap"`, backup.ErrCorrupt},
+		"an invalid cluster ID": {`"cluster_id": "`, `"cluster_id": "x`, backup.ErrCorrupt},
+		"an invalid checksum":   {`"sha256": "`, `"sha256": "00`, backup.ErrCorrupt},
+		"not JSON":              {`{`, `[`, backup.ErrCorrupt},
+		"trailing data":         {"\n}\n", "\n}\n{}", backup.ErrCorrupt},
 	} {
 		text := strings.Replace(string(good), c.from, c.to, 1)
 		if text == string(good) {

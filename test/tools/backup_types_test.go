@@ -32,7 +32,7 @@ func (e *entries) Next(dst []store.Entry) []store.Entry {
 
 // A newer server may store types that this version does not know. A backup preserves them, and
 // Readable reports them up front, so that a restore does not fail halfway through.
-func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
+func TestBackup_PreservesUnknownTypes(t *testing.T) {
 	db := serve(t, 1)
 	fill(t, db, 10)
 	fs := vfs.NewMem()
@@ -84,7 +84,7 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 	for _, err := range b.All(t.Context()) {
 		last = err
 	}
-	if last == nil || errors.Is(last, backup.ErrDamaged) {
+	if last == nil || errors.Is(last, backup.ErrCorrupt) {
 		t.Errorf("last error from All() = %v, want an error other than ErrCorrupt", last)
 	}
 }

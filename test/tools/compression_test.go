@@ -138,7 +138,7 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 		first := cluster.Nodes()[0]
 		db := connect(t, first.Addr())
 		write := func(args ...any) {
-			insist(t, func() error {
+			retryUntilOK(t, func() error {
 				_, err := db.Do(t.Context(), args[0].(string), args[1:]...)
 				return err
 			})
@@ -176,7 +176,7 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 		restarted := must(cluster.Restart(1))
 
 		admin := func(op wire.AdminOp, reply any) {
-			insist(t, func() error {
+			retryUntilOK(t, func() error {
 				text, err := db.Admin(t.Context(), (&wire.AdminRequest{Op: op}).Append(nil))
 				if err != nil {
 					return err

@@ -98,7 +98,7 @@ func TestBGRewriteAOF_ErasesADeletedValueFromEveryFile(t *testing.T) {
 	}
 }
 
-func TestHistory_ReadersGetNothingOlderThanTheSetting(t *testing.T) {
+func TestHistory_HidesChangesOlderThanTheSetting(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, db := startWithHistory(t, 1, time.Minute)

@@ -80,7 +80,7 @@ func (o *oldServer) writeAs(executed []string, logged ...string) {
 	}
 }
 
-func (o *oldServer) answerWith(command, reply string) {
+func (o *oldServer) setReply(command, reply string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.replies[command] = reply
@@ -195,28 +195,30 @@ func encodeReply(v *resp.Value) string {
 }
 
 // A migrationTest is a VegaDB node that follows a source server.
-type move struct {
+type migrationTest struct {
 	*rig
 	source redis.Server
 	stop   func()
 }
 
-func startMove(t *testing.T, source redis.Server, options ...func(*vegadb.Config)) *move {
-	m := &move{rig: startVega(t, options...), source: source}
+func startMigration(t *testing.T, source redis.Server, options ...func(*vegadb.Config)) *migrationTest {
+	m := &migrationTest{rig: startVega(t, options...), source: source}
 	m.follow()
 	return m
 }
 
-func (m *move) target() redis.Server { return redis.Server{Address: m.address, Timeout: time.Minute} }
+func (m *migrationTest) target() redis.Server {
+	return redis.Server{Address: m.address, Timeout: time.Minute}
+}
 
-func (m *move) shards() []follow.Shard {
+func (m *migrationTest) shards() []follow.Shard {
 	shards, err := follow.Shards(m.Context(), m.source)
 	m.must(err)
 	return shards
 }
 
 // follow starts a Migration and waits until its initial copy is complete.
-func (m *move) follow() {
+func (m *migrationTest) follow() {
 	ctx, cancel := context.WithCancel(m.Context())
 	migration := follow.Migration{Options: follow.Options{
 		Source: m.source, Target: m.target(), Client: m.db, Tell: m.Logf,
@@ -248,18 +250,18 @@ func (m *move) follow() {
 	}
 }
 
-func (m *move) await(condition func() bool) {
+func (m *migrationTest) await(condition func() bool) {
 	m.Helper()
 	suite.Eventually(m, "the condition is met", condition)
 }
 
-func (m *move) switchOver(force bool) (follow.Switched, error) {
+func (m *migrationTest) switchOver(force bool) (follow.Switched, error) {
 	return follow.Switch(m.Context(), m.shards(), m.target(), follow.SwitchOptions{Pause: time.Minute, Force: force})
 }
 
 // expectMissing checks that the switchover fails with ErrMissing and reports one missing item for
 // each text.
-func (m *move) expectMissing(texts ...string) {
+func (m *migrationTest) expectMissing(texts ...string) {
 	m.Helper()
 	r, err := m.switchOver(false)
 	if !errors.Is(err, follow.ErrMissing) || len(r.Missing) != len(texts) {
@@ -273,7 +275,7 @@ func (m *move) expectMissing(texts ...string) {
 }
 
 // expectEqual switches over and then checks that all keys match.
-func (m *move) expectEqual() {
+func (m *migrationTest) expectEqual() {
 	m.Helper()
 	if r, err := m.switchOver(false); err != nil {
 		m.Fatalf("the switch failed with %v; missing: %q", err, r.Missing)

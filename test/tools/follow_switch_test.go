@@ -24,17 +24,17 @@ func smallValues(c *vegadb.Config) { c.MaxValueBytes = 1 << 10 }
 // Values that exceed VegaDB's size limit cannot be migrated. The switchover must fail and list
 // their keys, tracking copies and renames across a restart of the follower, until the keys are
 // deleted or overwritten with smaller values.
-func TestSwitch_NamesMissingKeysUntilTheyAreGone(t *testing.T) {
+func TestSwitch_ReportsMissingKeysUntilTheyAreGone(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
 	old.write("SET early "+large, "SET late small")
-	m := startMove(t, old.Server, smallValues)
+	m := startMigration(t, old.Server, smallValues)
 	old.write("SET late "+large, "COPY early copied", "RPUSH long a")
 	old.write(slices.Repeat([]string{"RPUSH long " + large[:900]}, 3)...)
 	m.expectMissing(`"early"`, `"late"`, `"copied"`)
 	m.expect("EXISTS late", ":0")
-	if demanded := old.setting("min-replicas-to-write"); demanded != "0" {
-		t.Errorf("after a failed switchover, min-replicas-to-write on the source = %s, want 0", demanded)
+	if required := old.setting("min-replicas-to-write"); required != "0" {
+		t.Errorf("after a failed switchover, min-replicas-to-write on the source = %s, want 0", required)
 	}
 
 	m.stop()
@@ -51,7 +51,7 @@ func TestSwitch_NamesMissingKeysUntilTheyAreGone(t *testing.T) {
 func TestSwitch_ResetsIdleTimes(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
-	m := startMove(t, old.Server)
+	m := startMigration(t, old.Server)
 	old.write("SELECT 3", "SET popular 1")
 	c := resptest.Dial(t, m.address, "SELECT 3")
 	m.await(func() bool { return c.Int("EXISTS popular") == 1 && c.Int("OBJECT IDLETIME popular") >= 2 })
@@ -65,23 +65,23 @@ func TestSwitch_ResetsIdleTimes(t *testing.T) {
 	}
 }
 
-func TestSwitch_CountsOmissionsThatTheStateCannotName(t *testing.T) {
+func TestSwitch_CountsMissingKeysBeyondTheListLimit(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
 	for i := range 50 {
 		old.write(fmt.Sprint("SET key", i, " ", large))
 	}
-	r, err := startMove(t, old.Server, smallValues).switchOver(false)
+	r, err := startMigration(t, old.Server, smallValues).switchOver(false)
 	if n := len(r.Missing); !errors.Is(err, follow.ErrMissing) || r.Missing[n-1].Reason != fmt.Sprint(50-(n-1),
 		" more, which follow has printed") {
 		t.Errorf("Switch reported %q, %v; want ErrMissing, ending with the number of unlisted keys", r.Missing, err)
 	}
 }
 
-func TestSwitch_NeedsForceAfterACommandThatWasNotRepeated(t *testing.T) {
+func TestSwitch_RequiresForceAfterASkippedCommand(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
-	m := startMove(t, old.Server)
+	m := startMigration(t, old.Server)
 	old.writeAs(nil, "WIPE", "FUNCTION LOAD #!js·name=l")
 	m.expectMissing("WIPE", "name=l")
 	m.stop()
@@ -96,7 +96,7 @@ func TestSwitch_NoticesAKeyThatWasDeletedInVegaDB(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
 	old.write("MSET a 1 b 2")
-	m := startMove(t, old.Server)
+	m := startMigration(t, old.Server)
 	m.expect("DEL a", ":1")
 	m.expectMissing("database 0 has 1 keys in VegaDB")
 }
@@ -109,13 +109,13 @@ func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 	primary.settings["min-replicas-max-lag"] = "0"
 	host, port, _ := net.SplitHostPort(primary.Address)
 	role := "role:slave\r\nmaster_host:" + host + "\r\nmaster_port:" + port + "\r\nmaster_replid:"
-	m := startMove(t, replica.Server)
+	m := startMigration(t, replica.Server)
 
-	replica.answerWith("INFO replication", resptest.Bulk(role+"another\r\n"))
+	replica.setReply("INFO replication", resptest.Bulk(role+"another\r\n"))
 	if _, err := m.switchOver(true); err == nil || !strings.Contains(err.Error(), "has other data") {
 		t.Errorf("Switch with a different server at the primary's address = %v, want an error about its data", err)
 	}
-	replica.answerWith("INFO replication", resptest.Bulk(role+"history\r\n"))
+	replica.setReply("INFO replication", resptest.Bulk(role+"history\r\n"))
 	r, err := m.switchOver(false)
 	m.must(err)
 	const undo = "[[min-replicas-max-lag 0] [min-replicas-to-write 1]]"
@@ -127,13 +127,13 @@ func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 	}
 }
 
-func TestSwitch_IsRefusedWithoutAFence(t *testing.T) {
+func TestSwitch_FailsWithoutAFence(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
-	m := startMove(t, old.Server)
+	m := startMigration(t, old.Server)
 	// The second reply claims success, but the setting does not change.
 	for _, reply := range []string{"-ERR unknown command\r\n", "+OK\r\n"} {
-		old.answerWith("CONFIG SET", reply)
+		old.setReply("CONFIG SET", reply)
 		if _, err := m.switchOver(false); !errors.Is(err, follow.ErrNoFence) {
 			t.Errorf("Switch when CONFIG SET returns %q = %v, want ErrNoFence", reply, err)
 		}
@@ -158,7 +158,7 @@ func TestFollower_KeepsKeysThatWereRenewedDuringLag(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			old := startOld(t)
-			m := startMove(t, old.Server)
+			m := startMigration(t, old.Server)
 			old.writeAs([]string{"SELECT 2", "SET k v", renew}, logged...)
 			m.expectEqual()
 		})
@@ -168,7 +168,7 @@ func TestFollower_KeepsKeysThatWereRenewedDuringLag(t *testing.T) {
 func TestFollower_FetchesAStreamAfterAnInexactTrim(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
-	m := startMove(t, old.Server)
+	m := startMigration(t, old.Server)
 	old.write("XADD s 1-1 f v", "XADD s 2-1 f v")
 	old.writeAs([]string{"XTRIM s MINID 2"}, "XTRIM s MINID = 1-1 ACKED")
 	m.expectEqual()
@@ -182,9 +182,9 @@ func divide(a, b *oldServer, border int) {
 		return fmt.Sprintf("*3\r\n:%d\r\n:%d\r\n*2\r\n%s:%s\r\n", first, last, resptest.Bulk(host), port)
 	}
 	for _, o := range []*oldServer{a, b} {
-		o.answerWith("INFO cluster", resptest.Bulk("cluster_enabled:1"))
-		o.answerWith("CLUSTER NODES", resptest.Bulk(""))
-		o.answerWith("CLUSTER SLOTS", "*2\r\n"+entry(0, border-1, a)+entry(border, 16383, b))
+		o.setReply("INFO cluster", resptest.Bulk("cluster_enabled:1"))
+		o.setReply("CLUSTER NODES", resptest.Bulk(""))
+		o.setReply("CLUSTER SLOTS", "*2\r\n"+entry(0, border-1, a)+entry(border, 16383, b))
 	}
 }
 
@@ -196,7 +196,7 @@ func TestMigration_KeepsTheKeysOfASlotThatMoves(t *testing.T) {
 	receiver := startOld(t)
 	divide(giver, receiver, 8192)
 	giver.write("RPUSH b x")
-	m := startMove(t, giver.Server)
+	m := startMigration(t, giver.Server)
 	receiver.writeAs([]string{"RPUSH b x"}, "CLUSTER SYNCSLOTS ESTABLISH", "RPUSH b x")
 	divide(giver, receiver, 3300)
 	giver.write("UNLINK b")
@@ -212,16 +212,16 @@ func TestMigration_IgnoresKeysInTheSlotsOfOtherNodes(t *testing.T) {
 	first := startOld(t)
 	owner := startOld(t)
 	divide(first, owner, 8192)
-	first.answerWith("CLUSTER COUNTKEYSINSLOT", ":1\r\n")
+	first.setReply("CLUSTER COUNTKEYSINSLOT", ":1\r\n")
 	owner.write("SET a owner")
-	m := startMove(t, first.Server)
+	m := startMigration(t, first.Server)
 	first.write("MULTI", "FLUSHALL", "EXEC")
 	first.writeAs([]string{"MSET a foreign b own"}, "MULTI", "FLUSHALL", "MSETEX 2 a foreign b own", "EXEC")
 	m.expectEqual()
 	m.expect("GET a", `$"owner"`, "GET b", `$"own"`)
 }
 
-func TestCompare_AcceptsWhatReplicasOfStreamsLack(t *testing.T) {
+func TestCompare_IgnoresUnreplicatedStreamMetadata(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
 	vega := startVega(t)
@@ -236,9 +236,9 @@ func TestCompare_AcceptsWhatReplicasOfStreamsLack(t *testing.T) {
 	// a group that has read that entry.
 	vega.expect("XADD six 1-1 f v", `$"1-1"`, "XGROUP CREATE six g 1-1 ENTRIESREAD 1", `+"OK"`, "XDEL six 1-1", ":1")
 	old.write("SET six placeholder")
-	old.answerWith("DUMP six",
+	old.setReply("DUMP six",
 		resptest.Bulk(string(rdb.Seal([]byte("\x0f\x00\x00\x01\x01"+"\x01\x01g\x01\x01\x00\x00"), 9))))
-	m := move{rig: vega, source: old.Server}
+	m := migrationTest{rig: vega, source: old.Server}
 	r, err := follow.Compare(t.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Differences) > 0 || r.Keys != 2 {
 		t.Errorf("Compare = %+v, %v; want 2 keys without differences", r, err)
@@ -249,7 +249,7 @@ func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 	t.Parallel()
 	future := time.Now().Add(time.Hour).UnixMilli()
 	old := startOld(t)
-	r := startMove(t, old.Server)
+	r := startMigration(t, old.Server)
 	// The source holds only the hash, so the follower cannot hide a failed command by fetching the
 	// other keys from it.
 	old.writeAs([]string{"HSET h lasting 1 expiring 1", fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 expiring", future)},
@@ -278,11 +278,11 @@ func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 	}
 }
 
-func TestSwitch_NamesADatabaseThatVegaDBLacks(t *testing.T) {
+func TestSwitch_ReportsAnUnsupportedDatabaseNumber(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
-	m := startMove(t, old.Server)
-	old.answerWith("INFO keyspace", resptest.Bulk("# Keyspace\r\ndb16:keys=2,expires=2\r\n"))
+	m := startMigration(t, old.Server)
+	old.setReply("INFO keyspace", resptest.Bulk("# Keyspace\r\ndb16:keys=2,expires=2\r\n"))
 	m.expectMissing("database 16 has 2 keys")
 	r, err := follow.Compare(m.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Missing) != 1 {

@@ -124,8 +124,8 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		var work sync.WaitGroup
 		defer work.Wait()
 		defer cancel()
-		told := make(chan string, 8)
-		tell := func(format string, args ...any) { told <- fmt.Sprintf(format, args...) }
+		messages := make(chan string, 8)
+		tell := func(format string, args ...any) { messages <- fmt.Sprintf(format, args...) }
 		work.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Tell: tell}) })
 
 		conn, err := bubble.Dial(t, l.Addr().String())
@@ -166,14 +166,14 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 
 		must(conn.(interface{ CloseWrite() error }).CloseWrite())
 		for _, want := range []string{"now it follows", `left out: the search index "late" of database 0`, "has disconnected"} {
-			if got := <-told; !strings.HasSuffix(got, want) {
+			if got := <-messages; !strings.HasSuffix(got, want) {
 				t.Errorf("message = %q, want one that ends with %q", got, want)
 			}
 		}
 	})
 }
 
-func TestLead_EndsIfItsUserMayNotReadTheKeys(t *testing.T) {
+func TestLead_FailsWithoutPermissionToReadAllKeys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		node := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
 		if _, err := node.Do(t.Context(), "ACL", "SETUSER", "shop", "on", "nopass", "~shop:*", "+@read"); err != nil {

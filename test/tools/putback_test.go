@@ -134,7 +134,7 @@ func send(ctx context.Context, db *client.Client, args [][]byte) error {
 
 // A large value is staged in several chunks, with a split, SWAPDB, a backup and a failover in
 // between. Clients must see only the old value until the final command installs the new one.
-func TestStage_ValueAppearsAtOneMomentAfterAFailoverAndASplit(t *testing.T) {
+func TestStage_ValueAppearsAtomicallyAfterAFailoverAndASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster, db := start(t, 3, 1)
@@ -238,7 +238,7 @@ func TestPutBack_FillsMostOfTheMemoryWithOneValueOrKeepsTheOldOne(t *testing.T) 
 			_, db := start(t, 1, 1, func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, policy })
 			store := func(elements int) (err error) {
 				r := loader.Record{Key: []byte("jobs"), Value: rdb.Dump(longList(elements)), Typed: true}
-				failed := loader.StoreIn(db, false)(t.Context(), []loader.Record{r}, func(_ int, refusal error) { err = refusal })
+				failed := loader.StoreIn(db, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) { err = recordErr })
 				return errors.Join(err, failed)
 			}
 			run(t, db, words("RPUSH", "jobs", "old"))
@@ -279,7 +279,7 @@ func TestUndo_CountsNoErrorsWhenItSucceeds(t *testing.T) {
 	})
 }
 
-func TestLoad_UserWhoIsNoAdministratorStoresWhatFitsIntoOneRequest(t *testing.T) {
+func TestLoad_NonAdministratorIsLimitedToOneRequestPerValue(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		store := func(maxValue func(*vegadb.Config), elements int) (err error) {
@@ -289,7 +289,7 @@ func TestLoad_UserWhoIsNoAdministratorStoresWhatFitsIntoOneRequest(t *testing.T)
 				Addresses: []string{n.Addr()}, Username: "writer", Password: "password", Timeout: time.Minute,
 			})
 			r := loader.Record{Key: []byte("jobs"), Value: rdb.Dump(longList(elements)), Typed: true}
-			failed := loader.StoreIn(writer, false)(t.Context(), []loader.Record{r}, func(_ int, refusal error) { err = refusal })
+			failed := loader.StoreIn(writer, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) { err = recordErr })
 			if err == nil && run(t, writer, words("LLEN", "jobs")) != int64(elements) {
 				t.Errorf("the list of %d elements is incomplete", elements)
 			}
@@ -306,7 +306,7 @@ func TestLoad_UserWhoIsNoAdministratorStoresWhatFitsIntoOneRequest(t *testing.T)
 
 // When a batch of records is retried, the keys written by the first attempt must not be reported as
 // already present.
-func TestLoad_DoesNotCallItsOwnWritesPresentWhenItRepeatsABatch(t *testing.T) {
+func TestLoad_RetryDoesNotReportItsOwnWritesAsPresent(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, db := start(t, 1, 1, tightLimits)

@@ -71,7 +71,7 @@ type recordedKey struct {
 	ExpireAt  int64
 }
 
-func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
+func TestReleasedLog_ReplayReproducesTheReleasesData(t *testing.T) {
 	t.Parallel()
 	for v := clusterversion.V1; v <= clusterversion.Released; v++ {
 		path := "testdata/logs/" + strconv.Itoa(int(v)) + ".zip"
@@ -245,7 +245,7 @@ func (r *recorder) sendArgs(args ...[]byte) {
 		must(r.conn.Do("MULTI"))
 	}
 	r.conn.SendBytes(string(args[0]), args[1:]...)
-	_, err = r.conn.Answer()
+	_, err = r.conn.AwaitReply()
 	if spec.Wait != nil {
 		_, _ = r.conn.Do("EXEC") // failing commands are part of the recording
 	}

@@ -67,7 +67,7 @@ func TestIndexes_SurviveABackupAnArchiveAndAStandby(t *testing.T) {
 	})
 }
 
-func TestIndexes_ReturnWithTheUndoOfAFlush(t *testing.T) {
+func TestIndexes_AreRestoredByUndoingAFlush(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, flush := range [][]string{{"FLUSHALL"}, {"EVAL", "return redis.call('FLUSHALL')", "0"}} {
@@ -96,7 +96,7 @@ func TestIndexes_ReturnWithTheUndoOfAFlush(t *testing.T) {
 	})
 }
 
-func TestIndexes_SurviveTheRestoreOfAnOrdinaryKeyOfTheirName(t *testing.T) {
+func TestIndexes_SurviveRestoringAKeyNamedLikeTheirTag(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		n := startNode(t, 1)
@@ -113,7 +113,7 @@ func TestIndexes_SurviveTheRestoreOfAnOrdinaryKeyOfTheirName(t *testing.T) {
 	})
 }
 
-func TestIndexes_AreNoKeysInTheChangeFeedOrADump(t *testing.T) {
+func TestIndexes_DoNotAppearAsKeysInTheFeedOrADump(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		n := startNode(t, 1)
@@ -141,7 +141,7 @@ func TestSwitch_NamesEachSearchIndexUntilItIsDropped(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
 	old.write("HSET book:1 t title")
-	m := startMove(t, old.Server)
+	m := startMigration(t, old.Server)
 	old.writeAs(nil, "FT._CREATEIFNX books SCHEMA t TEXT", "_FT._CREATEIFNX films SCHEMA t TEXT",
 		"FT.ALIASUPDATE a books")
 	m.expectMissing(`index "books"`, `index "films"`)

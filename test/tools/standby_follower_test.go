@@ -47,7 +47,7 @@ func writesOf(t *testing.T, path string) (writes [][][]byte) {
 		}
 		keys := spec.KeysOf(args)
 		for i := range keys.Len() {
-			args[keys.Place(i)] = fmt.Appendf(nil, "%s:%d:%s", filepath.Base(path), round/4, keys.At(i))
+			args[keys.Position(i)] = fmt.Appendf(nil, "%s:%d:%s", filepath.Base(path), round/4, keys.At(i))
 		}
 		writes = append(writes, args)
 	}
@@ -56,7 +56,7 @@ func writesOf(t *testing.T, path string) (writes [][][]byte) {
 
 // The conformance cases cover every command of every type. The source has one partition, so its
 // change log contains commands whose keys belong to several partitions on the standby.
-func TestFollower_RepeatsEveryCommandInOtherPartitions(t *testing.T) {
+func TestFollower_ReplaysEveryCommandOnADifferentPartitioning(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, source := start(t, 1, 1)
@@ -92,7 +92,7 @@ func TestFollower_RepeatsEveryCommandInOtherPartitions(t *testing.T) {
 	})
 }
 
-func TestFollower_RepeatsFlushesAndSwaps(t *testing.T) {
+func TestFollower_ReplaysFlushesAndSwaps(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range [][2]int{{1, 3}, {3, 1}} {
@@ -119,7 +119,7 @@ func TestFollower_RepeatsFlushesAndSwaps(t *testing.T) {
 }
 
 // The workload pushes to lists, so a write that is applied twice shows up as a duplicate element.
-func TestFollower_AppliesEachWriteOnceThroughRestartsAndBesideAnother(t *testing.T) {
+func TestFollower_AppliesEachWriteOnceWithRestartsAndTwoFollowers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		from := startNode(t, 3)
@@ -199,7 +199,7 @@ func TestFollower_WaitsAtTheMemoryLimitAndEvictsNothing(t *testing.T) {
 			run(t, source, words("SET", i, strings.Repeat("x", 100<<10)))
 		}
 		suite.EventuallySucceeds(t, func() error {
-			if to.Nodes()[0].Facts().Memory.RefusedWrites == 0 {
+			if to.Nodes()[0].Facts().Memory.RejectedWrites == 0 {
 				return errors.New("the standby has not rejected any writes yet")
 			}
 			return nil
@@ -228,7 +228,7 @@ func TestFollower_KeepsUpWithACacheOfTheSameSize(t *testing.T) {
 
 // Each op is only a few bytes, but together the copies that they make exceed the memory limit of
 // one transaction.
-func TestFollower_DividesAGroupThatTheStandbyRefuses(t *testing.T) {
+func TestFollower_SplitsAGroupThatTheStandbyRejects(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, source := start(t, 1, 1)
@@ -244,7 +244,7 @@ func TestFollower_DividesAGroupThatTheStandbyRefuses(t *testing.T) {
 	})
 }
 
-func TestUndo_RefusesATimeOfAStandbyThatHasLaterWrites(t *testing.T) {
+func TestUndo_OnAStandbyRejectsATimeWithLaterWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, source := start(t, 1, 1)
@@ -273,7 +273,7 @@ func TestUndo_RefusesATimeOfAStandbyThatHasLaterWrites(t *testing.T) {
 
 // The source is restored from an older copy of its data directory and loses a write that the
 // standby has. The follower must detect this, whether or not it was running at the time.
-func TestFollower_NoticesThatItsSourceHasGoneBack(t *testing.T) {
+func TestFollower_DetectsARollbackOfItsSource(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, runs := range []bool{false, true} {
@@ -315,7 +315,7 @@ func TestFollower_NoticesThatItsSourceHasGoneBack(t *testing.T) {
 	})
 }
 
-func TestFollower_RefusesWhatWouldLoseData(t *testing.T) {
+func TestFollower_RejectsSetupsThatWouldLoseData(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		from := startNode(t, 1)
@@ -324,22 +324,22 @@ func TestFollower_RefusesWhatWouldLoseData(t *testing.T) {
 		_, other := start(t, 1, 1)
 		run(t, source, words("SET", "k", "source"))
 		run(t, target, words("SET", "k", "target"))
-		refuses := func(from, to *client.Client, replace bool, want string) {
+		expectFailure := func(from, to *client.Client, replace bool, want string) {
 			t.Helper()
 			err := startFollower(t, &standby.Follower{Source: from, Target: to, Replace: replace}).result()
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("Run() = %v, want an error that contains %q", err, want)
 			}
 		}
-		refuses(source, target, false, standby.ErrNotEmpty.Error())
-		refuses(target, target, true, "the same cluster")
+		expectFailure(source, target, false, standby.ErrNotEmpty.Error())
+		expectFailure(target, target, true, "the same cluster")
 		run(t, target, words("APPEND", "k", "!"))
 
 		f := startFollower(t, &standby.Follower{Source: source, Target: target, Replace: true})
 		f.awaitEqual()
 		f.stop()
-		refuses(target, source, true, "a standby itself")
-		refuses(other, target, false, "the position is from cluster")
+		expectFailure(target, source, true, "a standby itself")
+		expectFailure(other, target, false, "the position is from cluster")
 
 		from.restart(func(c *vegadb.Config) { c.History = 0 })
 		run(t, source, words("SET", "k", "not recorded"))
@@ -348,7 +348,7 @@ func TestFollower_RefusesWhatWouldLoseData(t *testing.T) {
 		}
 		from.restart()
 		run(t, source, words("SET", "later", 1))
-		refuses(source, target, false, standby.ErrNeedsCopy.Error())
+		expectFailure(source, target, false, standby.ErrNeedsCopy.Error())
 		if got := run(t, target, words("MGET", "k", "later")); fmt.Sprint(got) != "[source <nil>]" {
 			t.Errorf("MGET k later on the standby = %v, want [source <nil>]", got)
 		}

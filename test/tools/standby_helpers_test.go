@@ -90,36 +90,36 @@ func dial(t *testing.T, address string) *redis.Conn {
 }
 
 // A runningFollower is a standby.Follower that runs in its own goroutine.
-type following struct {
+type runningFollower struct {
 	*standby.Follower
 	t      *testing.T
 	cancel context.CancelFunc
-	ended  chan struct{}
+	done   chan struct{}
 	err    error
 }
 
-func startFollower(t *testing.T, f *standby.Follower) *following {
+func startFollower(t *testing.T, f *standby.Follower) *runningFollower {
 	ctx, cancel := context.WithCancel(t.Context())
 	f.Tell = t.Logf
-	r := &following{Follower: f, t: t, cancel: cancel, ended: make(chan struct{})}
+	r := &runningFollower{Follower: f, t: t, cancel: cancel, done: make(chan struct{})}
 	go func() {
-		defer close(r.ended)
+		defer close(r.done)
 		r.err = f.Run(ctx)
 	}()
 	t.Cleanup(r.stop)
 	return r
 }
 
-func (f *following) stop() {
+func (f *runningFollower) stop() {
 	f.cancel()
-	<-f.ended
+	<-f.done
 }
 
 // result waits for Run to return without being canceled, and returns its error.
-func (f *following) result() error {
+func (f *runningFollower) result() error {
 	f.t.Helper()
 	select {
-	case <-f.ended:
+	case <-f.done:
 	case <-time.After(waitLimit):
 		f.t.Fatal("timed out waiting for the follower to exit")
 	}
@@ -127,12 +127,12 @@ func (f *following) result() error {
 }
 
 // await waits until the follower reports that the standby has all earlier writes.
-func (f *following) await() {
+func (f *runningFollower) await() {
 	f.t.Helper()
 	goal := time.Now().Add(25 * time.Millisecond) // allow for error in the node's clock
 	suite.EventuallySucceeds(f.t, func() error {
 		select {
-		case <-f.ended:
+		case <-f.done:
 			f.t.Fatalf("the follower exited unexpectedly: %v", f.err)
 		default:
 		}
@@ -145,7 +145,7 @@ func (f *following) await() {
 
 // awaitEqual waits until both clusters contain the same data, ignoring keys that are about to
 // expire.
-func (f *following) awaitEqual() {
+func (f *runningFollower) awaitEqual() {
 	f.t.Helper()
 	f.await()
 	suite.EventuallySucceeds(f.t, func() error { return difference(f.t.Context(), f.Source, f.Target) })

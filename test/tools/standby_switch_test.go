@@ -26,7 +26,7 @@ const standbyLibrary = `#!lua name=lib
 redis.register_function('put', function(keys) return redis.call('SET', keys[1], 1) end)
 redis.register_function('get', function(keys) return redis.call('GET', keys[1]) end)`
 
-func TestStandby_RefusesEveryWriteAndAnswersEveryRead(t *testing.T) {
+func TestStandby_RejectsAllWritesAndServesAllReads(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
@@ -81,20 +81,20 @@ func TestStandby_RefusesEveryWriteAndAnswersEveryRead(t *testing.T) {
 	})
 }
 
-func TestStandby_ReleasesTheClientsThatWaitedBefore(t *testing.T) {
+func TestStandby_UnblocksBlockedClients(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			c, db := start(t, nodes, 2)
 			waiting := dial(t, c.Nodes()[0].Addr())
-			asking := dial(t, c.Nodes()[0].Addr())
+			admin := dial(t, c.Nodes()[0].Addr())
 			reply := make(chan error, 1)
 			go func() {
 				_, err := waiting.Do("BLPOP", "empty", "0")
 				reply <- err
 			}()
 			suite.EventuallySucceeds(t, func() error {
-				if v, err := asking.Do("INFO", "clients"); !strings.Contains(string(v.Bulk), "blocked_clients:1") {
+				if v, err := admin.Do("INFO", "clients"); !strings.Contains(string(v.Bulk), "blocked_clients:1") {
 					return fmt.Errorf("no client is blocked yet (error: %v)", err)
 				}
 				_, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`))
@@ -107,14 +107,14 @@ func TestStandby_ReleasesTheClientsThatWaitedBefore(t *testing.T) {
 	})
 }
 
-func TestReplay_IsForAdministratorsOfAStandby(t *testing.T) {
+func TestReplay_RequiresAStandbyAndAnAdministrator(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			c, db := start(t, nodes, 2)
 			conn := dial(t, c.Nodes()[0].Addr())
 			const put = "\x01\x00\x01k\x01v"
-			refuses := func(ops, want string) {
+			expectError := func(ops, want string) {
 				t.Helper()
 				suite.EventuallySucceeds(t, func() error {
 					if _, err := conn.Do("VEGA", "REPLAY", "state", "", ops); err == nil || !strings.Contains(err.Error(), want) {
@@ -123,20 +123,20 @@ func TestReplay_IsForAdministratorsOfAStandby(t *testing.T) {
 					return nil
 				})
 			}
-			refuses(put, "only a standby")
+			expectError(put, "only a standby")
 			suite.EventuallySucceeds(t, func() error {
 				_, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`))
 				return err
 			})
-			refuses(put[:5], "cannot replay")
-			refuses("\x0b\x00\x02\x04EVAL\x01x", "cannot replay")
-			refuses("\x0b\x00\x01\x04PING", "cannot replay")
+			expectError(put[:5], "cannot replay")
+			expectError("\x0b\x00\x02\x04EVAL\x01x", "cannot replay")
+			expectError("\x0b\x00\x01\x04PING", "cannot replay")
 			for _, line := range []string{"ACL SETUSER w on nopass ~* +@all -acl", "AUTH w password"} {
 				if _, err := conn.Do(strings.Fields(line)...); err != nil {
 					t.Fatal(err)
 				}
 			}
-			refuses(put, "NOPERM")
+			expectError(put, "NOPERM")
 			if _, err := conn.Do("FUNCTION", "RESTORE", "", "REPLAY"); !strings.Contains(fmt.Sprint(err), "NOPERM") {
 				t.Errorf("FUNCTION RESTORE REPLAY = %v, want NOPERM", err)
 			}
@@ -230,7 +230,7 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 	})
 }
 
-func TestSwitch_TheOldFollowerEndsWellIfItsSourceIsReplacedAtOnce(t *testing.T) {
+func TestSwitch_OldFollowerExitsCleanlyIfTheDirectionIsReversed(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, source := start(t, 1, 4)
@@ -254,16 +254,16 @@ func TestSwitch_TheOldFollowerEndsWellIfItsSourceIsReplacedAtOnce(t *testing.T) 
 	})
 }
 
-func promoted(f *following) bool {
+func promoted(f *runningFollower) bool {
 	select {
-	case <-f.ended:
+	case <-f.done:
 		return true
 	default:
 		return false
 	}
 }
 
-func TestPromote_SaysUpToWhenItHasTheData(t *testing.T) {
+func TestPromote_ReportsHowCurrentTheDataIs(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		from := startNode(t, 2)
@@ -333,7 +333,7 @@ func TestStandby_StaysPromotedUntilItIsReplaced(t *testing.T) {
 	})
 }
 
-func TestStandby_CallsItselfAReplica(t *testing.T) {
+func TestStandby_ReportsItsRoleAsReplica(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, db := start(t, 3, 1)
@@ -362,7 +362,7 @@ func TestStandby_CallsItselfAReplica(t *testing.T) {
 	})
 }
 
-func TestStandby_HasAProblemWhileItCannotBeUsed(t *testing.T) {
+func TestStandby_ReportsAProblemWhileUnusable(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		source := startSite(t, 1, 1)

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
-func TestStandby_NamesTheUsersThatDifferEvenAfterARestart(t *testing.T) {
+func TestStandby_ReportsDifferingUsersEvenAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		fastHash := func(c *vegadb.Config) { c.ACLPasswordHash = "sha256" }

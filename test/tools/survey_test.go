@@ -27,7 +27,7 @@ func TestSurvey_DescribesVegaDB(t *testing.T) {
 		c.Send("SELECT", "3")
 		c.Send("SET", "k", "1")
 		for range 4 {
-			if _, err := c.Answer(); err != nil {
+			if _, err := c.AwaitReply(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -51,7 +51,7 @@ func TestSurvey_DescribesVegaDB(t *testing.T) {
 	})
 }
 
-func TestSurvey_NamesLargeKeysOutsideOfItsSample(t *testing.T) {
+func TestSurvey_ReportsLargeKeysOutsideItsSample(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		server := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
 		c, err := server.Dial(t.Context())

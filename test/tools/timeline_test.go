@@ -113,7 +113,7 @@ func (s *site) nextInWatch(position string) (value, next string, err error) {
 
 // All nodes are restored from an older copy of their data. Feed and watch positions from the lost
 // timeline must be rejected, while positions from before the copy must still work.
-func TestPosition_IsRefusedOnlyIfItsWritesWereSetBack(t *testing.T) {
+func TestPosition_IsRejectedOnlyIfItsWritesWereRolledBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
@@ -160,7 +160,7 @@ func TestPosition_IsRefusedOnlyIfItsWritesWereSetBack(t *testing.T) {
 
 // After the change log's files are deleted, a feed can still resume if none of the deleted records
 // changed any data. Otherwise it must fail with ErrCompacted.
-func TestFeed_NeedsNoOldFileUnlessItHasMissedAChange(t *testing.T) {
+func TestFeed_ResumesAfterCompactionUnlessItMissedAChange(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
@@ -202,7 +202,7 @@ func TestFeed_NeedsNoOldFileUnlessItHasMissedAChange(t *testing.T) {
 	})
 }
 
-func TestFeed_RefusesAPositionThatLacksAPartition(t *testing.T) {
+func TestFeed_RejectsAPositionWithAMissingPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := startSite(t, 3, 2)
@@ -223,7 +223,7 @@ func TestFeed_RefusesAPositionThatLacksAPartition(t *testing.T) {
 
 // The standby has writes that its source lost in a rollback. Its log indexes are therefore higher
 // than the source's, even though it is missing the newest write.
-func TestSwitch_RefusesAStandbyOnAnotherTimeline(t *testing.T) {
+func TestSwitch_RejectsAStandbyOnAnotherTimeline(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := startSite(t, 1, 1)

@@ -12,7 +12,7 @@ import (
 
 // No restore point may contain half of a bank transfer, across restarts, splits and the addition of
 // a node. Package test/faults has a similar test that kills nodes but does not move replicas.
-func TestRestore_TearsNoTransferAtManyPointsAcrossRestartsAndSplits(t *testing.T) {
+func TestRestore_KeepsTransfersAtomicAcrossRestartsAndSplits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 2 })
 		db := connect(t, cluster.Addrs()...)

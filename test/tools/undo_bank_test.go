@@ -26,7 +26,7 @@ func startTraffic(t *testing.T, db *client.Client) *traffic.Traffic {
 	return work
 }
 
-func TestRestore_TearsNoTransferOnASingleNode(t *testing.T) {
+func TestRestore_KeepsTransfersAtomicOnASingleNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		node := vegadbtest.Start(t, onDisk(t, 3))
@@ -41,7 +41,7 @@ func TestRestore_TearsNoTransferOnASingleNode(t *testing.T) {
 	})
 }
 
-func TestRestore_TearsNoTransferInAClusterThatSplits(t *testing.T) {
+func TestRestore_KeepsTransfersAtomicInAClusterThatSplits(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 2 })

@@ -22,20 +22,20 @@ import (
 
 // corruptingSource is an undo.Source that flips a bit in every base snapshot held by one node. It
 // reports a gap for all records before the oldest base, so that a restore has to use a base.
-type damaging struct {
+type corruptingSource struct {
 	undo.Source
 	holder uint32
 	oldest uint64
 }
 
-func (d damaging) Read(ctx context.Context, partition int, after uint64) (changelog.Page, error) {
+func (d corruptingSource) Read(ctx context.Context, partition int, after uint64) (changelog.Page, error) {
 	if after < d.oldest {
 		return changelog.Page{}, &changelog.GapError{Partition: partition, After: after}
 	}
 	return d.Source.Read(ctx, partition, after)
 }
 
-func (d damaging) OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error) {
+func (d corruptingSource) OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error) {
 	f, err := d.Source.OpenBase(ctx, base)
 	if err == nil && base.Holder == d.holder {
 		f = flipped{f}
@@ -54,7 +54,7 @@ func (f flipped) ReadAt(p []byte, offset int64) (int, error) {
 }
 
 // retryUntilOK calls try until it succeeds, for requests that may fail during an election.
-func insist(t *testing.T, try func() error) {
+func retryUntilOK(t *testing.T, try func() error) {
 	t.Helper()
 	deadline := time.Now().Add(3 * time.Minute)
 	for err := try(); err != nil; err = try() {
@@ -64,13 +64,13 @@ func insist(t *testing.T, try func() error) {
 	}
 }
 
-func TestWrite_TakesAnotherReplicasBaseForADamagedOne(t *testing.T) {
+func TestWrite_UsesAnotherReplicasBaseIfOneIsCorrupt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 1 })
 		db := connect(t, cluster.Addrs()...)
 		var past *undo.Past
-		insist(t, func() (err error) {
+		retryUntilOK(t, func() (err error) {
 			if _, err := db.Do(t.Context(), "SET", "key", "value"); err != nil {
 				return err
 			}
@@ -84,7 +84,7 @@ func TestWrite_TakesAnotherReplicasBaseForADamagedOne(t *testing.T) {
 			return err
 		})
 		newest := slices.MaxFunc(past.Bases, func(a, b changelog.BaseSnapshot) int { return int(a.Index) - int(b.Index) })
-		source := damaging{past.Source, newest.Holder, newest.Index}
+		source := corruptingSource{past.Source, newest.Holder, newest.Index}
 		for _, b := range past.Bases {
 			source.oldest = min(source.oldest, b.Index)
 		}
@@ -106,7 +106,7 @@ func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
 		db := connect(t, cluster.Addrs()...)
 		do := func(name string, args ...any) {
-			insist(t, func() error {
+			retryUntilOK(t, func() error {
 				_, err := db.Do(t.Context(), name, args...)
 				return err
 			})
@@ -144,7 +144,7 @@ func TestEvents_ListAFlushInAScriptOfACluster(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 3 })
 		db := connect(t, cluster.Addrs()...)
 		do := func(name string, args ...any) {
-			insist(t, func() error {
+			retryUntilOK(t, func() error {
 				_, err := db.Do(t.Context(), name, args...)
 				return err
 			})

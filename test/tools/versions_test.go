@@ -40,7 +40,7 @@ func (k *tokens) take(db *client.Client, when string) {
 	k.last = token
 }
 
-func TestVersions_RiseAfterASwitchAndAPromotion(t *testing.T) {
+func TestVersions_IncreaseAfterASwitchAndAPromotion(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		_, first := start(t, 1, 1)
@@ -67,7 +67,7 @@ func TestVersions_RiseAfterASwitchAndAPromotion(t *testing.T) {
 	})
 }
 
-func TestVersions_RiseAfterEachImport(t *testing.T) {
+func TestVersions_IncreaseAfterEachImport(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		k := tokens{T: t}
@@ -80,14 +80,14 @@ func TestVersions_RiseAfterEachImport(t *testing.T) {
 			if source != "the same backup" {
 				dir = t.TempDir()
 			}
-			switch folder := backup.Local(vfs.OS(), dir); source {
+			switch location := backup.Local(vfs.OS(), dir); source {
 			case "the same backup":
 				time.Sleep(time.Second)
 			case "an undo":
 				plan := must(must(undo.Open(t.Context(), db)).Plan(t.Context(), undo.At(time.Now())))
-				must(plan.Write(t.Context(), folder, undo.Selection{}, backup.Options{}))
+				must(plan.Write(t.Context(), location, undo.Selection{}, backup.Options{}))
 			default:
-				must(backup.Take(t.Context(), db, folder, backup.Options{}))
+				must(backup.Take(t.Context(), db, location, backup.Options{}))
 			}
 			k.take(db, "after "+source+" was made")
 
@@ -181,7 +181,7 @@ func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 	}
 }
 
-func TestVersions_RiseAfterTheImportOfAnArchive(t *testing.T) {
+func TestVersions_IncreaseAfterImportingAnArchive(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -43,7 +43,7 @@ const perFile = 30 * time.Minute
 // several times must pass every time.
 type outcome map[string]string
 
-func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
+func TestSuite_PassesEveryTestThatValkeyPasses(t *testing.T) {
 	if *files == "" {
 		*files = all
 	}

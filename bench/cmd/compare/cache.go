@@ -142,7 +142,7 @@ func valueSize(key int) int {
 // holds cacheBytes of values.
 func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
 	return func() (_ []sample, failure error) {
-		c, err := s.emptied(ctx)
+		c, err := s.flushAll(ctx)
 		if err != nil {
 			return nil, err
 		}

@@ -10,7 +10,7 @@ import (
 type chart struct {
 	file, title, subtitle string
 	metric                metric
-	having                string  // include only the tests whose description contains this text
+	filter                string  // include only the tests whose description contains this text
 	fullScale             float64 // value of a full-length bar, or 0 to scale each group separately
 }
 
@@ -80,7 +80,7 @@ func (c chart) draw(figures []figure, footer string) string {
 	y := headerHeight
 	for _, f := range figures {
 		repeatsLatency := f.Metric == rate && strings.HasSuffix(f.Work, oneClient)
-		if f.Metric != c.metric || !strings.Contains(f.Work, c.having) || repeatsLatency {
+		if f.Metric != c.metric || !strings.Contains(f.Work, c.filter) || repeatsLatency {
 			continue
 		}
 		outer := f
@@ -128,13 +128,13 @@ func (c chart) drawGroup(body *canvas, top int, f, outer figure) {
 		body.text(end+6, baseline, "value", label)
 		if i > 0 {
 			ratio := f.Values[servers[0]].median() / value
-			body.text(chartWidth-margin, baseline, "end "+judge(f.Metric, ratio), format(ratio)+" × "+server+"'s")
+			body.text(chartWidth-margin, baseline, "end "+ratioClass(f.Metric, ratio), format(ratio)+" × "+server+"'s")
 		}
 	}
 }
 
 // ratioClass returns the CSS class for a ratio. Differences of 10% or less are not highlighted.
-func judge(m metric, ratio float64) string {
+func ratioClass(m metric, ratio float64) string {
 	switch {
 	case ratio >= 0.9 && ratio <= 1.1:
 		return "faint"

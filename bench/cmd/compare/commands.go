@@ -130,7 +130,7 @@ type timing struct{ perSecond, median, p99 float64 }
 func (c commands) send(ctx context.Context, b *bench, s *side, requests int, flags ...string) (timing, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.each+5*time.Minute)
 	defer cancel()
-	program := []string{valkeyRelease.folder(b.dir) + "/bin/valkey-benchmark"}
+	program := []string{valkeyRelease.installDir(b.dir) + "/bin/valkey-benchmark"}
 	args := fmt.Sprintf("-u redis://%s -c %d -P %d -n %d -r %d -d %d --csv -- %s",
 		s.addrs[c.port], c.connections, c.pipeline, requests, c.numbers, cmp.Or(c.size, valueBytes), c.text)
 	out, err := output(ctx, slices.Concat(program, flags, strings.Fields(args))...)

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestTableLine_JudgesTheMedianOfTheRatiosToTheBestPeer(t *testing.T) {
+func TestTableLine_ChecksTargetAgainstBestPeer(t *testing.T) {
 	for _, c := range []struct {
 		metric  metric
 		targets targets
@@ -35,7 +35,7 @@ func TestTableLine_JudgesTheMedianOfTheRatiosToTheBestPeer(t *testing.T) {
 	}
 }
 
-func TestRunTest_StartsEachRoundWithAnotherSide(t *testing.T) {
+func TestRunTest_RotatesSidesBetweenRounds(t *testing.T) {
 	order := ""
 	counting := test{load: func(_ context.Context, _ *bench, s *side) (round, error) {
 		return func() ([]sample, error) {
@@ -90,7 +90,7 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
 	s := &side{addrs: [2]string{vegadbtest.Start(t).Addr()}}
 	defer s.close()
-	if _, err := s.emptied(t.Context()); err != nil { // connect before the deadline below applies
+	if _, err := s.flushAll(t.Context()); err != nil { // connect before the deadline below applies
 		t.Fatal(err)
 	}
 	smallest := regexp.MustCompile(` at (1|5|10|1000)x16$`)

@@ -34,7 +34,7 @@ func guideRows() []row {
 		}
 		return c.load
 	}
-	lone := func(work, text string, at port) test {
+	single := func(work, text string, at port) test {
 		return test{work: work + oneClient, load: request(text, at, 1, 1)}
 	}
 	many := func(work, text string, at port) test {
@@ -56,7 +56,7 @@ func guideRows() []row {
 	goReads := calls{kind: workload.Read, callers: 1000, valueBytes: valueBytes}
 	return []row{
 		{name: "guide-node", tests: []test{
-			lone(oneNode+"GET", getKey, atLeader),
+			single(oneNode+"GET", getKey, atLeader),
 			many(oneNode+"GET", getKey, atLeader),
 			pipelined(oneNode+"pipelined GET", getKey),
 			pipelined(oneNode+"pipelined SET in memory", setKey),
@@ -64,13 +64,13 @@ func guideRows() []row {
 			script(oneNode+"Lua that only computes", tablesScript, "{lua}"),
 		}},
 		{name: "guide-synced", setup: setup{fsync: "always"}, tests: []test{
-			lone(oneNode+"SET synced to disk", setKey, atLeader),
+			single(oneNode+"SET synced to disk", setKey, atLeader),
 			many(oneNode+"SET synced to disk", setKey, atLeader),
 		}},
 		{name: "guide-cluster", setup: setup{fsync: "always", replicas: 2, partitions: 1}, tests: []test{
-			lone(threeNodes+"GET at the leader", getKey, atLeader),
-			lone(threeNodes+"GET at a follower", getKey, atFollower),
-			lone(threeNodes+"SET", setKey, atLeader),
+			single(threeNodes+"GET at the leader", getKey, atLeader),
+			single(threeNodes+"GET at a follower", getKey, atFollower),
+			single(threeNodes+"SET", setKey, atLeader),
 			many(threeNodes+"GET at the leader", getKey, atLeader),
 			many(threeNodes+"GET at a follower", getKey, atFollower),
 			pipelined(threeNodes+"pipelined GET", getKey),
@@ -93,7 +93,7 @@ const containerBytes = 1 << 30
 func capacityRow(name, servers string, replicas, size int) row {
 	fill := func(ctx context.Context, _ *bench, s *side) (round, error) {
 		return func() ([]sample, error) {
-			bytes, err := s.fillUntilRefused(ctx, replicas, size)
+			bytes, err := s.fillUntilOOM(ctx, replicas, size)
 			return []sample{{capacity, float64(bytes) / (1 << 20)}}, err
 		}, nil
 	}
@@ -106,9 +106,9 @@ func capacityRow(name, servers string, replicas, size int) row {
 
 // fillUntilOOM writes keys until the first OOM error, and returns the total size of the stored keys
 // and values in bytes.
-func (s *side) fillUntilRefused(ctx context.Context, replicas, size int) (int64, error) {
+func (s *side) fillUntilOOM(ctx context.Context, replicas, size int) (int64, error) {
 	const keyBytes, keysPerCommand, batchBytes = 16, 50, 1 << 20
-	c, err := s.emptied(ctx)
+	c, err := s.flushAll(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -126,13 +126,13 @@ func (s *side) fillUntilRefused(ctx context.Context, replicas, size int) (int64,
 				}
 				c.Send(args...)
 			}
-			_, err := c.Answers(pipeline)
-			refusal, refused := errors.AsType[resp.ServerError](err)
-			full = refusal.Class() == "OOM"
+			_, err := c.AwaitReplies(pipeline)
+			serverErr, rejected := errors.AsType[resp.ServerError](err)
+			full = serverErr.Class() == "OOM"
 			switch {
 			case err == nil, full:
 				return nil
-			case refused:
+			case rejected:
 				return err // retry the batch, for example after a slow disk caused a timeout
 			}
 			return clustertest.Stop(err)

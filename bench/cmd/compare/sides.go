@@ -94,7 +94,7 @@ func (s *side) do(ctx context.Context, args ...string) (resp.Value, error) {
 
 // flushAll deletes all keys and returns a connection to the leader. The connection is closed when
 // the side is closed.
-func (s *side) emptied(ctx context.Context) (_ *redis.Conn, err error) {
+func (s *side) flushAll(ctx context.Context) (_ *redis.Conn, err error) {
 	if s.conn == nil {
 		s.conn, err = (&redis.Server{Address: s.addrs[atLeader], Timeout: time.Minute}).Dial(ctx)
 		if err != nil {
@@ -246,12 +246,12 @@ var (
 	valkeyRelease = release{"Valkey", "valkey-server", "9.1.0"}
 )
 
-func (r release) folder(dir string) string { return filepath.Join(dir, r.server+"-"+r.version) }
+func (r release) installDir(dir string) string { return filepath.Join(dir, r.server+"-"+r.version) }
 
 func (r release) install(ctx context.Context, dir string) error {
-	_, err := os.Stat(r.folder(dir) + "/bin/" + r.server)
+	_, err := os.Stat(r.installDir(dir) + "/bin/" + r.server)
 	if err != nil {
-		_, err = output(ctx, "micromamba", "create", "-yq", "-p", r.folder(dir), "-c", "conda-forge", r.server+"="+r.version)
+		_, err = output(ctx, "micromamba", "create", "-yq", "-p", r.installDir(dir), "-c", "conda-forge", r.server+"="+r.version)
 	}
 	return err
 }
@@ -282,7 +282,7 @@ func (b *bench) redis(r release) product {
 		}
 		primary := servers[0]
 		for _, d := range servers {
-			d.Command = append(u.prefix(), r.folder(b.dir)+"/bin/"+r.server,
+			d.Command = append(u.prefix(), r.installDir(b.dir)+"/bin/"+r.server,
 				"--bind", "127.0.0.1", "--port", fmt.Sprint(d.Port), "--dir", d.Dir, "--loglevel", "warning",
 				"--save", "", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0")
 			if u.fsync != "" {

@@ -60,7 +60,7 @@ func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err er
 	value := make([]byte, size)
 	rand.Read(value)
 	c.value = string(value)
-	if c.conn, err = s.emptied(ctx); err != nil {
+	if c.conn, err = s.flushAll(ctx); err != nil {
 		return nil, err
 	}
 	for first := 0; first < c.elements; first += 100 {
@@ -118,6 +118,6 @@ func (c sweepCase) send(line string, first, n int) (requests int, err error) {
 			requests++
 		}
 	}
-	_, err = c.conn.Answers(requests)
+	_, err = c.conn.AwaitReplies(requests)
 	return requests, err
 }

@@ -26,12 +26,12 @@ func (p *Pause) Next(b Bounds) time.Duration {
 
 // NextJittered is like Next but applies Jitter to the delay, so that many clients do not all retry
 // at the same moment.
-func (p *Pause) Take(b Bounds, random uint64) time.Duration { return Jitter(p.Next(b), random) }
+func (p *Pause) NextJittered(b Bounds, random uint64) time.Duration { return Jitter(p.Next(b), random) }
 
 // Sleep waits for the next jittered delay. It returns false if ctx is done before the delay has
 // elapsed.
 func (p *Pause) Sleep(ctx context.Context, b Bounds) bool {
-	return timeutil.Sleep(ctx, p.Take(b, rand.Uint64()))
+	return timeutil.Sleep(ctx, p.NextJittered(b, rand.Uint64()))
 }
 
 // After returns the delay that follows the given number of consecutive failures. It is for callers

@@ -9,23 +9,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestPauses_DoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
+func TestPauses_DoubleUpToTheMaximumWithJitter(t *testing.T) {
 	b := Bounds{5 * time.Millisecond, 2 * time.Second}
 	var p Pause
 	for want := b.First; ; want *= 2 {
 		want = min(want, b.Last)
 		low, high := p, p
-		if d := low.Take(b, 0); d != want/2 {
+		if d := low.NextJittered(b, 0); d != want/2 {
 			t.Fatalf("delay with minimum jitter = %v, want %v", d, want/2)
 		}
-		if d := high.Take(b, 1<<64-1); d != want {
+		if d := high.NextJittered(b, 1<<64-1); d != want {
 			t.Fatalf("delay with maximum jitter = %v, want %v", d, want)
 		}
 		if p = low; want == b.Last {
 			break
 		}
 	}
-	if p.Reset(); p.Take(b, 1<<64-1) != b.First {
+	if p.Reset(); p.NextJittered(b, 1<<64-1) != b.First {
 		t.Error("after Reset, the delay is not the initial delay")
 	}
 }
@@ -33,9 +33,9 @@ func TestPauses_DoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
 func TestPause_KeepsGrowingWhenItsBoundsChange(t *testing.T) {
 	var p Pause
 	for range 20 {
-		p.Take((Bounds{time.Millisecond, time.Minute}), 0)
+		p.NextJittered((Bounds{time.Millisecond, time.Minute}), 0)
 	}
-	if d, want := p.Take(Bounds{time.Millisecond, time.Second}, 1<<64-1), (Bounds{time.Millisecond, time.Minute}).Last; d != want {
+	if d, want := p.NextJittered(Bounds{time.Millisecond, time.Second}, 1<<64-1), (Bounds{time.Millisecond, time.Minute}).Last; d != want {
 		t.Errorf("delay after the bounds changed = %v, want %v", d, want)
 	}
 }

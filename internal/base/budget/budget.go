@@ -49,12 +49,12 @@ func (b *Budget) Base() int64 { return min(b.base(), b.process.MaxData()) }
 // process can currently spare. That reduction always leaves some memory for requests, however much
 // the Pool holds.
 func (b *Budget) Capacity() int64 {
-	least := b.Pool.Used() + b.process.MinBufferRoom()
-	return min(b.limit(), max(b.process.BufferRoom(b.base()), least))
+	least := b.Pool.Used() + b.process.MinBufferCapacity()
+	return min(b.limit(), max(b.process.BufferCapacity(b.base()), least))
 }
 
 // MinCapacity returns the capacity that remains even when the process has no free memory.
-func (b *Budget) MinCapacity() int64 { return min(b.limit(), b.process.MinBufferRoom()) }
+func (b *Budget) MinCapacity() int64 { return min(b.limit(), b.process.MinBufferCapacity()) }
 
 // RequestCapacity returns the capacity available to requests and replies, which is Capacity minus
 // the bytes held by the Pool.

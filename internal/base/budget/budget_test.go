@@ -25,7 +25,7 @@ func TestTake_GrantsExactlyTheUnreservedPartToConcurrentCallers(t *testing.T) {
 	}
 }
 
-func TestAccount_OnlyASmallOneUsesTheReserve(t *testing.T) {
+func TestAccount_OnlySmallAccountsUseTheReserve(t *testing.T) {
 	limit := int64(8 << 20)
 	b := New(func() int64 { return limit })
 	var large, small Account

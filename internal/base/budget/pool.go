@@ -20,7 +20,7 @@ func (p *Pool) Used() int64 { return p.used.Load() }
 // drop below Used.
 func (p *Pool) Limit() int64 {
 	b := p.budget
-	return min(b.limit(), b.process.BufferRoom(b.base())) / 4 * 3
+	return min(b.limit(), b.process.BufferCapacity(b.base())) / 4 * 3
 }
 
 // Take charges n bytes if they fit, and reports whether it did so. It does not use the last eighth

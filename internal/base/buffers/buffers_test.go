@@ -28,7 +28,7 @@ func TestGet_RoundsUpByAtMostAQuarter(t *testing.T) {
 	}
 }
 
-func TestGet_ReusesWhatWasPut(t *testing.T) {
+func TestGet_ReusesReturnedBuffers(t *testing.T) {
 	emptyPool(1 << 20)
 	Put(Get(100_000))
 	if got := testing.AllocsPerRun(10, func() { Put(append(Get(100_001), 1)) }); got != 0 {
@@ -42,8 +42,8 @@ func TestGrow_KeepsTheContent(t *testing.T) {
 	for i := range 200 {
 		piece := bytes.Repeat([]byte{byte(i)}, 13*i)
 		got = Grow(got, len(piece))
-		if room := cap(got) - len(got); room < len(piece) {
-			t.Fatalf("after Grow(%d), the spare capacity is only %d bytes", len(piece), room)
+		if spare := cap(got) - len(got); spare < len(piece) {
+			t.Fatalf("after Grow(%d), the spare capacity is only %d bytes", len(piece), spare)
 		}
 		got = append(got, piece...)
 		want = append(want, piece...)

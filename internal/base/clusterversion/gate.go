@@ -39,12 +39,12 @@ func (g *Gate) Check(feature string, needed Version) error {
 	if needed <= g.Current() {
 		return nil
 	}
-	return g.Refusal(feature, needed)
+	return g.UpgradeError(feature, needed)
 }
 
 // UpgradeError returns the error for a feature that the cluster does not support yet. The message
 // names the nodes that must be upgraded.
-func (g *Gate) Refusal(feature string, needed Version) error {
+func (g *Gate) UpgradeError(feature string, needed Version) error {
 	var nodes []string
 	if g != nil && g.Behind != nil {
 		nodes = g.Behind(needed)

@@ -2,7 +2,7 @@ package config
 
 import "testing"
 
-func TestCommon_OnlySettingsThatNodesShouldShareAreCommon(t *testing.T) {
+func TestCommon_ExcludesMachineSpecificSettings(t *testing.T) {
 	c := Default()
 	c.Fsync = FsyncEverySec
 	common := Common(&c)

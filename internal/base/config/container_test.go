@@ -75,7 +75,7 @@ func TestFitMemory_KeepsSettingsAndStaysValid(t *testing.T) {
 
 // Release 0.3.0 ignored the size of the machine's memory, so upgrading from it must not lower the
 // data limits.
-func TestFitMemory_KeepsTheLimitsOnDataOnAPlainMachine(t *testing.T) {
+func TestFitMemory_KeepsDataLimitsOutsideAContainer(t *testing.T) {
 	c := Default()
 	c.FitMemory(Memory{Bytes: 512 << 20}, originsOf(t, ServerTable()))
 	want := Default()

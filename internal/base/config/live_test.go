@@ -63,7 +63,7 @@ func TestSet_ConcurrentSetsAreNotLost(t *testing.T) {
 	}
 }
 
-func TestParameters_SpeakRedisUnderRedisNames(t *testing.T) {
+func TestParameters_UseRedisFormatForRedisNames(t *testing.T) {
 	c := Default()
 	c.MemoryLimit = 1 << 30
 	c.Fsync = FsyncNever

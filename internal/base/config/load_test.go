@@ -144,7 +144,7 @@ func TestLoad_FileTakesBareNumbersAndBooleans(t *testing.T) {
 	}
 }
 
-func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
+func TestLoad_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		args []string
@@ -208,14 +208,14 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 	}
 }
 
-func TestLoad_MissingFileIsRecognisable(t *testing.T) {
+func TestLoad_MissingFileWrapsErrNotExist(t *testing.T) {
 	if _, err := loadSettings(ServerTable(), []string{"--config=missing"}, nil,
 		files(nil)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("error = %v, want it to wrap fs.ErrNotExist", err)
 	}
 }
 
-func TestLoad_VariablesOfOthersAreIgnored(t *testing.T) {
+func TestLoad_IgnoresOtherProgramsVariables(t *testing.T) {
 	c, err := loadSettings(ServerTable(), nil, []string{
 		"VEGA_ADDR=a:8342,b:8342", "VEGA_USER=u", "VEGA_PASSWORD=x", "VEGA_PASSWORD_FILE=p", "VEGA_TLS_CA=ca.crt", "VEGA_CONTEXT=shop", "VEGA_SERVICE_HOST=10.0.0.1", "VEGA_SERVICE_PORT=8342", "VEGA_PORT=tcp://10.0.0.1:8342",
 		"VEGA_PORT_8342_TCP_ADDR=10.0.0.1", "VEGA_DB_SERVICE_PORT_DATA=8342", "VEGA_DB_PORT=tcp://x", "VEGAS=1", "HOME=/root", "odd",

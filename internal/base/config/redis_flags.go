@@ -62,7 +62,7 @@ func BindHost(addresses []string) (host string, others []string) {
 		// In Redis, a leading "-" marks an address as optional.
 		address = strings.TrimPrefix(address, "-")
 		switch {
-		case address == "*", address == "::*", everyAddress(net.JoinHostPort(address, "0")):
+		case address == "*", address == "::*", isWildcard(net.JoinHostPort(address, "0")):
 			return "0.0.0.0", nil // Go also listens on IPv6 for this address
 		case IsLoopback(address):
 			local = append(local, address)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestLoad_TakesTheFlagsOfRedis(t *testing.T) {
+func TestLoad_AcceptsRedisFlags(t *testing.T) {
 	c, err := loadSettings(ServerTable(),
 		strings.Fields("--port 6379 --maxmemory 2gb --maxmemory-policy allkeys-lru --unixsocketperm 770"), nil, nil)
 	if err != nil || c.Addr != "127.0.0.1:6379" || c.MemoryLimit != 2<<30 || c.Eviction != "allkeys-lru" || c.UnixSocketMode != 0o770 {
@@ -37,7 +37,7 @@ func TestLoad_TakesTheFlagsOfRedis(t *testing.T) {
 	}
 }
 
-func TestSet_TakesParametersOfRedisWithoutPromisingTooMuch(t *testing.T) {
+func TestSet_AcceptsRedisParametersAndReportsEffectiveValues(t *testing.T) {
 	inMemory := Default()
 	inMemory.InMemory = true
 	for _, test := range []struct {

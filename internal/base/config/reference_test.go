@@ -62,7 +62,7 @@ To make a change permanent, run 'CONFIG REWRITE'. Each node then saves its setti
 `
 )
 
-func TestDocumentation_IsWhatTheTableSays(t *testing.T) {
+func TestDocumentation_MatchesSettingsTable(t *testing.T) {
 	prose := strings.NewReplacer("'", "`").Replace
 	page := prose(introduction) + config.ServerMarkdown() + prose(clusterIntroduction)
 	for _, d := range metagroup.Definitions() {

@@ -11,7 +11,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files and docs/configuration.md")
 
-func TestHelp_IsWhatTheTableSays(t *testing.T) {
+func TestHelp_MatchesGoldenFile(t *testing.T) {
 	main, others := ServerTable().Help()
 	help := main + others
 	golden(t, filepath.Join("testdata", "help.golden"), help)
@@ -53,7 +53,7 @@ func golden(t *testing.T, path, got string) {
 	}
 }
 
-func TestPrintedSettings_ReadBackToTheSame(t *testing.T) {
+func TestPrintedSettings_RoundTrip(t *testing.T) {
 	c := Default()
 	c.DataDir = `C:\data "x" ü` + "\u0085"
 	c.MemoryLimit = 3 << 30

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestRewrite_KeepsWhatPeopleHaveWritten(t *testing.T) {
+func TestRewrite_PreservesCommentsAndFormatting(t *testing.T) {
 	c := Default()
 	for name, value := range map[string]string{"memory-limit": "2GiB", "fsync": "everysec", "max-connections": "500", "idle-timeout": "30s"} {
 		if err := Lookup(name).Set(&c, value); err != nil {

@@ -36,7 +36,7 @@ var routerCompanions = map[string][]string{
 	"cluster-tls-server-name": {"--cluster-tls"},
 }
 
-func TestRouter_EveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.T) {
+func TestRouter_EverySettingWorksAsFlagVariableAndFileKey(t *testing.T) {
 	table := RouterTable()
 	defaults := DefaultRouter()
 	for _, s := range table.Rows {
@@ -68,7 +68,7 @@ func TestRouter_EveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.
 	}
 }
 
-func TestRouter_MistakesAreOneLineThatNamesThem(t *testing.T) {
+func TestRouter_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		args []string
@@ -114,7 +114,7 @@ func TestRouter_NoRouterSettingHoldsASecret(t *testing.T) {
 	}
 }
 
-func TestRouter_ParametersSpeakRedisUnderRedisNames(t *testing.T) {
+func TestRouter_ParametersUseRedisFormatForRedisNames(t *testing.T) {
 	r := DefaultRouter()
 	got := map[string]string{}
 	for _, p := range RouterTable().Parameters(&r, func(string) bool { return true }) {
@@ -130,7 +130,7 @@ func TestRouter_ParametersSpeakRedisUnderRedisNames(t *testing.T) {
 	}
 }
 
-func TestRouters_DocumentationIsWhatTheTableSays(t *testing.T) {
+func TestRouters_DocumentationMatchesSettingsTable(t *testing.T) {
 	const begin, end = "<!-- settings:begin, written by go test ./internal/base/config -update -->\n", "<!-- settings:end -->"
 	path := filepath.Join("..", "..", "..", "docs", "router.md")
 	text, err := os.ReadFile(path)
@@ -153,7 +153,7 @@ func TestRouters_DocumentationIsWhatTheTableSays(t *testing.T) {
 	golden(t, path, before+begin+own.markdown("###")+others+end+after)
 }
 
-func TestRouters_HelpIsWhatTheTableSays(t *testing.T) {
+func TestRouters_HelpMatchesGoldenFile(t *testing.T) {
 	main, others := RouterTable().Help()
 	golden(t, filepath.Join("testdata", "router-help.golden"), main+others)
 }

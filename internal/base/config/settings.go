@@ -271,7 +271,7 @@ func peerSettings(c *Server) []*Setting {
 			Help: "File containing the secret shared by all nodes in the cluster. It is created if it does not exist",
 			Detail: "The secret consists of 64 hexadecimal digits. A node that uses `join` needs a copy, " +
 				"which you can print with `vega-client cluster token`. The secret authenticates nodes but " +
-				"[does not encrypt their traffic](security.md#who-is-a-peer).",
+				"[does not encrypt their traffic](security.md#peer-authentication).",
 			value: stringValue{&c.ClusterSecretFile, "file"},
 		},
 		{

@@ -104,7 +104,7 @@ func (c *Server) checkPeers() error {
 		return invalid("join", "a node without peers (peer-addr none) cannot join a cluster")
 	case !c.HasPeers():
 		return nil
-	case c.AdvertiseAddr == "" && everyAddress(c.Addr):
+	case c.AdvertiseAddr == "" && isWildcard(c.Addr):
 		return invalid("addr", "%s is a wildcard address: set --advertise-addr to the address that "+
 			"clients of the cluster can reach", c.Addr)
 	case c.PeerAddr != PeerAuto && badPeerAddr != nil:
@@ -248,7 +248,7 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 
 // isWildcard reports whether the host in addr is a wildcard such as 0.0.0.0, which other machines
 // cannot use as a destination.
-func everyAddress(addr string) bool {
+func isWildcard(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return false

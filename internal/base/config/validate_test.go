@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *testing.T) {
-	const refused = "--allow-no-auth"
+func TestValidate_PublicAddressRequiresPasswordOrAllowNoAuth(t *testing.T) {
+	const exposed = "--allow-no-auth"
 	for _, tc := range []struct {
 		name   string
 		change func(*Server)
@@ -40,11 +40,11 @@ func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *te
 		{"loopback v6", func(c *Server) { c.Addr = "[::1]:1" }, ""},
 		{"mapped loopback", func(c *Server) { c.Addr = "[::ffff:127.0.0.1]:1" }, ""},
 		{"localhost", func(c *Server) { c.Addr, c.AdminAddr = "localhost:1", "LOCALHOST:2" }, ""},
-		{"all interfaces", func(c *Server) { c.Addr = ":8342" }, refused},
-		{"all interfaces v4", func(c *Server) { c.Addr = "0.0.0.0:8342" }, refused},
-		{"all interfaces v6", func(c *Server) { c.Addr = "[::]:8342" }, refused},
-		{"a name", func(c *Server) { c.Addr = "db.example.com:8342" }, refused},
-		{"admin on all interfaces", func(c *Server) { c.AdminAddr = ":8343" }, refused},
+		{"all interfaces", func(c *Server) { c.Addr = ":8342" }, exposed},
+		{"all interfaces v4", func(c *Server) { c.Addr = "0.0.0.0:8342" }, exposed},
+		{"all interfaces v6", func(c *Server) { c.Addr = "[::]:8342" }, exposed},
+		{"a name", func(c *Server) { c.Addr = "db.example.com:8342" }, exposed},
+		{"admin on all interfaces", func(c *Server) { c.AdminAddr = ":8343" }, exposed},
 		{"no admin", func(c *Server) { c.AdminAddr = "" }, ""},
 		{"with users", func(c *Server) { c.Addr, c.AdminAddr, c.UsersFile = ":1", ":2", "u" }, ""},
 		{"allowed", func(c *Server) { c.Addr, c.AdminAddr, c.AllowNoAuth = ":1", ":2", true }, ""},
@@ -55,8 +55,8 @@ func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *te
 			c.TLSCert = "c"
 			c.TLSKey = "k"
 			c.TLSClientCA = "ca"
-		}, refused},
-		{"TLS without a password", func(c *Server) { c.Addr, c.TLSCert, c.TLSKey = ":1", "c", "k" }, refused},
+		}, exposed},
+		{"TLS without a password", func(c *Server) { c.Addr, c.TLSCert, c.TLSKey = ":1", "c", "k" }, exposed},
 	} {
 		t.Run(tc.name, func(t *testing.T) { expect(t, tc.change, tc.want) })
 	}
@@ -82,7 +82,7 @@ func TestNameOfHost_IsValidForEveryHostName(t *testing.T) {
 	}
 }
 
-func TestValidate_SettingsThatContradictEachOtherAreRefused(t *testing.T) {
+func TestValidate_RejectsInconsistentSettings(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(*Server)

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestStoredKeys_HaveTheirDatabase(t *testing.T) {
+func TestStoredKeys_EncodeTheirDatabase(t *testing.T) {
 	for _, c := range []struct {
 		db          int
 		key, stored string
@@ -41,7 +41,7 @@ func drawKey(t *rapid.T) (key []byte) {
 	return key
 }
 
-func TestStoredKeys_EachBelongsToOneKey(t *testing.T) {
+func TestStoredKeys_RoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		key := drawKey(t)
 		db := rapid.IntRange(0, Count-1).Draw(t, "database")

@@ -50,10 +50,10 @@ type Budget struct {
 	buffers []*func() int64 // one for each server in the process; guarded by mu
 
 	// The monitor updates the following fields after each sample.
-	others     atomic.Int64 // the footprint, excluding tables
-	bufferRoom atomic.Int64
-	wakeAbove  atomic.Int64 // wake the monitor when tables plus indexes exceed this
-	wake       chan struct{}
+	others         atomic.Int64 // the footprint, excluding tables
+	bufferCapacity atomic.Int64
+	wakeAbove      atomic.Int64 // wake the monitor when tables plus indexes exceed this
+	wake           chan struct{}
 }
 
 // NewBudget returns a budget for a process that has the given total amount of memory.
@@ -64,7 +64,7 @@ func NewBudget(bytes int64, process Process) *Budget {
 		sockets: func() int64 { return 0 },
 		wake:    make(chan struct{}, 1),
 	}
-	b.bufferRoom.Store(b.size)
+	b.bufferCapacity.Store(b.size)
 	b.SetDataLimit(0)
 	return b
 }
@@ -173,7 +173,7 @@ func (b *Budget) TrackSockets(bytes func() int64) { b.sockets = bytes }
 
 // MinBufferCapacity returns the memory available to requests no matter how full the process is, so
 // that clients can always read and delete keys.
-func (b *Budget) MinBufferRoom() int64 { return min(b.Size()/16, b.Headroom()) }
+func (b *Budget) MinBufferCapacity() int64 { return min(b.Size()/16, b.Headroom()) }
 
 // BufferCapacity returns the total memory that clients and scripts may reserve. It is never less
 // than MinBufferCapacity.
@@ -181,12 +181,12 @@ func (b *Budget) MinBufferRoom() int64 { return min(b.Size()/16, b.Headroom()) }
 // Reservations up to base may push the budget to the Short level and thereby displace data. Beyond
 // base, they may only borrow memory that the data is not using. Otherwise clients could cause a
 // cache's entire contents to be evicted.
-func (b *Budget) BufferRoom(base int64) int64 {
+func (b *Budget) BufferCapacity(base int64) int64 {
 	if b == nil {
 		return unlimited
 	}
-	room := b.bufferRoom.Load()
-	return max(min(room, base), room-b.Headroom()/4, b.MinBufferRoom())
+	capacity := b.bufferCapacity.Load()
+	return max(min(capacity, base), capacity-b.Headroom()/4, b.MinBufferCapacity())
 }
 
 // Used returns the current footprint. It returns zero for a nil Budget.
@@ -199,7 +199,7 @@ func (b *Budget) Used() int64 {
 
 // Available returns the number of bytes by which the footprint can grow before the level becomes
 // Short. It is negative at Short and Exhausted.
-func (b *Budget) Room() int64 { return b.Size() - b.Used() - b.Headroom()/4 }
+func (b *Budget) Available() int64 { return b.Size() - b.Used() - b.Headroom()/4 }
 
 // Level returns the current level.
 func (b *Budget) Level() Level {

@@ -9,14 +9,14 @@ func TestBudget_LevelFollowsTheFreeHeadroom(t *testing.T) {
 		b := NewBudget(256*mib, HostProcess{})
 		b.SetDataLimit(192 * mib)
 		b.AddTables(tables * mib)
-		if got := b.Level(); got != want || (b.Room() < 0) != (want >= Short) {
+		if got := b.Level(); got != want || (b.Available() < 0) != (want >= Short) {
 			t.Errorf("with %d MiB of tables, Level() = %d and Available() = %d, want level %d",
-				tables, got, b.Room(), want)
+				tables, got, b.Available(), want)
 		}
 	}
 }
 
-func TestMonitor_CountsAReservationOnceAndGarbageNever(t *testing.T) {
+func TestMonitor_CountsReservationsOnceAndIgnoresGarbage(t *testing.T) {
 	m := monitor{Budget: NewBudget(256*mib, HostProcess{})}
 	var buffers int64
 	m.TrackBuffers(func() int64 { return buffers })
@@ -33,12 +33,12 @@ func TestMonitor_CountsAReservationOnceAndGarbageNever(t *testing.T) {
 		}
 	}
 	m.update(Sample{Live: 100 * mib, Cycles: 4}, 150*mib, unlimited)
-	if got, want := m.BufferRoom(32*mib), m.Size()/16; got != want {
+	if got, want := m.BufferCapacity(32*mib), m.Size()/16; got != want {
 		t.Errorf("BufferCapacity() of an exhausted budget = %d, want %d", got, want)
 	}
 }
 
-func TestBufferRoom_LendsOnlyWhatTheDataDoesNotUse(t *testing.T) {
+func TestBufferRoom_LendsOnlyMemoryUnusedByData(t *testing.T) {
 	const base = 64 * mib
 	m := monitor{Budget: NewBudget(512*mib, HostProcess{})}
 	var buffers int64
@@ -47,7 +47,7 @@ func TestBufferRoom_LendsOnlyWhatTheDataDoesNotUse(t *testing.T) {
 	// collection sees the buffers.
 	for cycles := range uint64(20) {
 		m.update(Sample{Cycles: cycles}, 0, unlimited)
-		buffers = m.BufferRoom(base)
+		buffers = m.BufferCapacity(base)
 	}
 	if buffers < 300*mib || buffers > m.Size() || m.Level() >= Short {
 		t.Errorf("the buffers reserved %d MiB at level %d, want most of the budget without reaching Short",
@@ -55,7 +55,7 @@ func TestBufferRoom_LendsOnlyWhatTheDataDoesNotUse(t *testing.T) {
 	}
 	m.AddTables(10 * mib)
 	m.update(Sample{}, 10*mib, unlimited)
-	if room := m.BufferRoom(base); room >= buffers {
-		t.Errorf("after the data grew, BufferCapacity() = %d, want less than %d", room, buffers)
+	if capacity := m.BufferCapacity(base); capacity >= buffers {
+		t.Errorf("after the data grew, BufferCapacity() = %d, want less than %d", capacity, buffers)
 	}
 }

@@ -11,7 +11,7 @@ const (
 	busyPause = 10 * time.Millisecond // while memory is short, or growing near the limit
 	idlePause = 100 * time.Millisecond
 	// safeMargin is more memory than the process can allocate during one idlePause.
-	safeRoom = 1 << 30
+	safeMargin = 1 << 30
 )
 
 // monitor periodically updates a Budget and Go's soft memory limit. It is used by a single
@@ -64,7 +64,7 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 }
 
 func (m *monitor) pause(growth int64) time.Duration {
-	growsFast := growth > 64<<10 && m.Room() < safeRoom
+	growsFast := growth > 64<<10 && m.Available() < safeMargin
 	if growsFast || m.Level() >= Short {
 		return busyPause
 	}
@@ -90,7 +90,7 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	sockets := m.sockets()
 	m.others.Store(max(measured, promised) + sockets)
 	margin := m.Headroom() / 8
-	m.bufferRoom.Store(buffers + (m.Room()+margin)/5*4)
+	m.bufferCapacity.Store(buffers + (m.Available()+margin)/5*4)
 	m.wakeAbove.Store(tables + indexes + margin/2)
 	limit := min(heapLimit+indexes, m.size-tables-uncounted-sockets-2*margin)
 	return max(limit, needed)
@@ -106,7 +106,7 @@ func (m *monitor) collect(s Sample) bool {
 	released := m.reserved - m.reservedBuffers() - m.indexes.Load()
 	loanEnded := released > m.Headroom()/2
 	urgent := m.Level() >= Short || loanEnded || s.Anonymous > m.size
-	mayBeOutdated := s.Live-m.indexes.Load() > m.Headroom()/4 && m.Room() < m.Headroom()
+	mayBeOutdated := s.Live-m.indexes.Load() > m.Headroom()/4 && m.Available() < m.Headroom()
 	if overdue < 0 || !(urgent || (mayBeOutdated && overdue > lowPause)) {
 		return false
 	}

@@ -38,11 +38,11 @@ func (a *Area) Ranges() []Range {
 		return a.polygonRanges()
 	}
 	b := a.bounds()
-	centre := cellAt(a.Lon, a.Lat, a.step())
-	if centre.step > 1 && !b.near(centre) {
-		centre = cellAt(a.Lon, a.Lat, centre.step-1)
+	center := cellAt(a.Lon, a.Lat, a.step())
+	if center.step > 1 && !b.coveredBy(center) {
+		center = cellAt(a.Lon, a.Lat, center.step-1)
 	}
-	ranges := []Range{{centre.first(), centre.after()}}
+	ranges := []Range{{center.first(), center.after()}}
 	for _, d := range [...]struct{ east, north int32 }{
 		{0, 1},
 		{0, -1},
@@ -53,12 +53,12 @@ func (a *Area) Ranges() []Range {
 		{1, -1},
 		{-1, -1},
 	} {
-		if centre.step > 1 && b.endsBefore(centre, d.east, d.north) {
+		if center.step > 1 && b.endsBefore(center, d.east, d.north) {
 			continue
 		}
 		// In a very coarse grid, the neighbors on opposite sides can be the same cell, so skip
 		// duplicates.
-		c := centre.neighbour(d.east, d.north)
+		c := center.neighbor(d.east, d.north)
 		if r := (Range{c.first(), c.after()}); len(ranges) == 1 || r != ranges[len(ranges)-1] {
 			ranges = append(ranges, r)
 		}
@@ -109,11 +109,11 @@ func (a *Area) bounds() bounds {
 }
 
 // coveredBy reports whether c and its neighbors cover the whole bounding box.
-func (b *bounds) near(c cell) bool {
-	_, _, _, north := c.neighbour(0, 1).borders()
-	_, _, south, _ := c.neighbour(0, -1).borders()
-	_, east, _, _ := c.neighbour(1, 0).borders()
-	west, _, _, _ := c.neighbour(-1, 0).borders()
+func (b *bounds) coveredBy(c cell) bool {
+	_, _, _, north := c.neighbor(0, 1).borders()
+	_, _, south, _ := c.neighbor(0, -1).borders()
+	_, east, _, _ := c.neighbor(1, 0).borders()
+	west, _, _, _ := c.neighbor(-1, 0).borders()
 	return !(north < b.north || south > b.south || east < b.east || west > b.west)
 }
 

@@ -78,7 +78,7 @@ func (c cell) after() uint64 { return c.first() + 1<<(2*(maxStep-c.step)) }
 
 // neighbor returns the cell at the given offset from c. The grid wraps around, so the cell west of
 // the first column is in the last column.
-func (c cell) neighbour(columns, rows int32) cell {
+func (c cell) neighbor(columns, rows int32) cell {
 	last := uint32(1)<<c.step - 1
 	if columns != 0 {
 		c.column = (c.column + uint32(columns)) & last

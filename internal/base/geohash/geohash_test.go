@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestPlaces_HaveTheScoresOfRedis(t *testing.T) {
+func TestPlaces_MatchRedisScores(t *testing.T) {
 	for _, test := range []struct {
 		lon, lat float64
 		score    uint64
@@ -32,7 +32,7 @@ func TestPlaces_HaveTheScoresOfRedis(t *testing.T) {
 	}
 }
 
-func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
+func TestTrigonometry_MatchesPackageMath(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(-10, 10).Draw(t, "x")
 		if got, want := sin(x), math.Sin(x); math.Abs(got-want) > 2e-16 {
@@ -53,7 +53,7 @@ func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
 
 // Every point in an area must fall within one of the area's ranges. The test avoids areas that are
 // very large or near the poles, where Redis misses points too.
-func TestRanges_HaveAllPlacesOfAnArea(t *testing.T) {
+func TestRanges_CoverTheWholeArea(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		a := Area{Radius: rapid.Float64Range(1, 300_000).Draw(t, "radius")}
 		a.Lon = rapid.Float64Range(-170, 170).Draw(t, "center longitude")
@@ -93,15 +93,15 @@ func BenchmarkDistance(b *testing.B) {
 	}
 }
 
-func TestPolygon_RangesHaveAllItsPlaces(t *testing.T) {
+func TestPolygon_RangesCoverTheWholePolygon(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	found := 0
 	for range 2000 {
-		centre := Point{r.Float64()*360 - 180, r.Float64()*170 - 85}
+		center := Point{r.Float64()*360 - 180, r.Float64()*170 - 85}
 		reach := math.Pow(10, r.Float64()*7-4)
 		near := func() Point {
 			around := func(v, limit float64) float64 { return min(max(v+reach*(2*r.Float64()-1), -limit), limit) }
-			return Point{around(centre.Lon, MaxLon), around(centre.Lat, MaxLat)}
+			return Point{around(center.Lon, MaxLon), around(center.Lat, MaxLat)}
 		}
 		area := Polygon([]Point{near(), near(), near(), near(), near()})
 		p := near()

@@ -47,18 +47,18 @@ type Clock struct {
 	offset  atomic.Int64 // wall minus monotonic time at the last call to Jumped, or 0
 
 	mu       sync.Mutex
-	settings []setting // guarded by mu; see observe
+	segments []segment // guarded by mu; see observe
 }
 
 // segment is a period during which the wall clock kept a steady offset from the monotonic clock.
 // Each jump of the wall clock starts a new segment.
-type setting struct {
+type segment struct {
 	offset   int64 // wall time minus monotonic time
 	lastSeen int64 // monotonic time of the latest observation
 }
 
 // maxSegments limits the number of forward jumps that a Clock tracks.
-const maxSettings = 64
+const maxSegments = 64
 
 // Now returns the current time in Unix milliseconds.
 func (l *Clock) Now() int64 {
@@ -98,11 +98,11 @@ func (l *Clock) Ago(age time.Duration) int64 {
 	then := mono - age.Milliseconds()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i := slices.IndexFunc(l.settings, func(s setting) bool { return s.lastSeen >= then })
+	i := slices.IndexFunc(l.segments, func(s segment) bool { return s.lastSeen >= then })
 	if i < 0 { // another goroutine recorded an earlier reading
-		i = len(l.settings) - 1
+		i = len(l.segments) - 1
 	}
-	return then + l.settings[i].offset
+	return then + l.segments[i].offset
 }
 
 // Resume records the last timestamp from before the process restarted, for use by Ago. A node
@@ -117,14 +117,14 @@ func (l *Clock) Resume(timestamp int64) {
 // similar or higher offset, so the segments remain sorted by both time and offset. The first
 // segment after any given moment therefore has the lowest offset seen since that moment.
 func (l *Clock) observe(wall, mono int64) {
-	now := setting{offset: wall - mono, lastSeen: mono}
+	now := segment{offset: wall - mono, lastSeen: mono}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.settings = slices.DeleteFunc(l.settings, func(s setting) bool { return s.offset >= now.offset-Tolerance })
-	if len(l.settings) == maxSettings {
-		l.settings = slices.Delete(l.settings, 0, 1)
+	l.segments = slices.DeleteFunc(l.segments, func(s segment) bool { return s.offset >= now.offset-Tolerance })
+	if len(l.segments) == maxSegments {
+		l.segments = slices.Delete(l.segments, 0, 1)
 	}
-	l.settings = append(l.settings, now)
+	l.segments = append(l.segments, now)
 }
 
 func (l *Clock) read() (wall, mono int64) {

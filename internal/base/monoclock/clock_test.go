@@ -7,7 +7,7 @@ import (
 
 const second, hour = int64(1000), int64(3_600_000)
 
-func TestClock_NodesTimeIsSmoothWithinTheToleranceAndFollowsTheWallClockBeyond(t *testing.T) {
+func TestClock_SmoothsSmallJumpsAndFollowsLargeOnes(t *testing.T) {
 	var l Clock
 	at := func(wall, mono, want int64) {
 		t.Helper()
@@ -25,7 +25,7 @@ func TestClock_NodesTimeIsSmoothWithinTheToleranceAndFollowsTheWallClockBeyond(t
 	at(10*hour+11*second, 11*second, 10*hour+11*second)
 }
 
-func TestClock_StampFromAWrongClockDoesNotMoveTheNodes(t *testing.T) {
+func TestClock_IgnoresTimestampsFarInTheFuture(t *testing.T) {
 	start := time.UnixMilli(10 * hour)
 	l := Clock{Wall: func() time.Time { return start }, Start: start}
 	l.Reached(10*hour + 2*second)
@@ -38,7 +38,7 @@ func TestClock_StampFromAWrongClockDoesNotMoveTheNodes(t *testing.T) {
 	}
 }
 
-func TestClock_ThatIsSetIsNoticedOnce(t *testing.T) {
+func TestClock_ReportsEachJumpOnce(t *testing.T) {
 	wall := 10 * hour
 	mono := int64(0)
 	l := Clock{Wall: func() time.Time { return time.UnixMilli(wall) }, Elapsed: func() time.Duration { return time.Duration(mono) * time.Millisecond }}

@@ -38,7 +38,7 @@ func rawPair(t *testing.T) (raw net.Conn, other *net.TCPConn) {
 	return WithRawCalls(a), b
 }
 
-func TestRawCalls_KeepTheContractOfAConnection(t *testing.T) {
+func TestRawCalls_SatisfyNetConnContract(t *testing.T) {
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		a, b, err := tcpPair()
 		if err != nil {
@@ -64,7 +64,7 @@ func TestRawCalls_WriteLargerThanTheSocketsBuffersArrivesWhole(t *testing.T) {
 	}
 }
 
-func TestRawCalls_ErrorsOfRawCallsAreThoseOfPackageNet(t *testing.T) {
+func TestRawCalls_ErrorsMatchPackageNet(t *testing.T) {
 	want := func(err error, op string, cause error) {
 		t.Helper()
 		if e, ok := errors.AsType[*net.OpError](err); !ok || e.Op != op || e.Addr == nil || !errors.Is(err, cause) {

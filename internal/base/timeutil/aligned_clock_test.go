@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestAlignedClock_PeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testing.T) {
+func TestAlignedClock_FiresAtMultiplesOfThePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		p := AlignedClock(func() time.Duration { return time.Since(began) })

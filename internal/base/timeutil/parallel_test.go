@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestParallel_KeepsItsLimitAndEndsAtTheFirstError(t *testing.T) {
+func TestParallel_LimitsConcurrencyAndStopsAtFirstError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		failure := errors.New("the second call fails")
 		var begun atomic.Int32

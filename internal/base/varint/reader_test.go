@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func FuzzReader_ReadsWholeMessagesAndRefusesCutOnes(f *testing.F) {
+func FuzzReader_ReadsWholeMessagesAndRejectsTruncatedOnes(f *testing.F) {
 	f.Add(uint64(math.MaxUint64), int64(math.MinInt64), "key")
 	f.Add(uint64(0), int64(math.MaxInt64), "")
 	f.Add(uint64(128), int64(-1), "\xff")
@@ -24,7 +24,7 @@ func FuzzReader_ReadsWholeMessagesAndRefusesCutOnes(f *testing.F) {
 	})
 }
 
-func TestReader_RefusesNumbersAboveTheirLimit(t *testing.T) {
+func TestReader_RejectsNumbersAboveTheirLimit(t *testing.T) {
 	list := Reader{Unread: []byte{2, 0, 0, 0}}
 	number := Reader{Unread: []byte{2}}
 	if list.Count(2) != 0 || !list.Failed || number.AtMost(1) != 0 || !number.Failed {

@@ -150,7 +150,7 @@ func TestCutPower_NothingWorksAfterCutPower(t *testing.T) {
 	must(t, left.MkdirAll("/d")) // the clone is fully usable
 }
 
-func TestCrash_ForgetsNamesThatWereNotSynced(t *testing.T) {
+func TestCrash_MayLoseUnsyncedDirectoryChanges(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	must(t, m.SyncDir("/"))
 	write(t, m, "/d/kept", "1")
@@ -180,7 +180,7 @@ func TestCrash_ForgetsNamesThatWereNotSynced(t *testing.T) {
 	})
 }
 
-func TestCrash_OfARemovalBringsTheFileBackOrNot(t *testing.T) {
+func TestCrash_MayUndoUnsyncedRemove(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	f, err := m.Create("/d/a")
 	must(t, err)
@@ -204,7 +204,7 @@ func TestCrash_OfARemovalBringsTheFileBackOrNot(t *testing.T) {
 	}
 }
 
-func TestCrash_OfADirectoryThatWasNotSynced(t *testing.T) {
+func TestCrash_LosesDirectoryUnlessParentsAreSynced(t *testing.T) {
 	m := NewMem()
 	must(t, m.MkdirAll("/x/y"))
 	write(t, m, "/x/y/a", "1")
@@ -239,7 +239,7 @@ func TestCrash_ClonesAreIndependentAndRepeatable(t *testing.T) {
 // TestMem_MatchesByteSliceModel applies random operations to a Mem file and to a byte slice. The
 // file must always match the slice, and its strictest crash clone must match the slice as of the
 // last sync.
-func TestMem_IsAFileSystemWhateverTheOrder(t *testing.T) {
+func TestMem_MatchesByteSliceModel(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		m := NewMem()
 		f, err := m.Create("/a")
@@ -305,7 +305,7 @@ func TestMem_IsAFileSystemWhateverTheOrder(t *testing.T) {
 	})
 }
 
-func TestMem_RefusesWhatExceedsItsLimit(t *testing.T) {
+func TestMem_EnforcesSizeLimit(t *testing.T) {
 	m := NewMem()
 	m.SetLimit(1000)
 	f, err := m.Create("/a")

@@ -41,26 +41,26 @@ type descriptorWaiter struct {
 }
 
 func (p descriptorWaiter) Open(name string) (f File, err error) {
-	for f, err = p.FS.Open(name); p.again(err); f, err = p.FS.Open(name) {
+	for f, err = p.FS.Open(name); p.shouldRetry(err); f, err = p.FS.Open(name) {
 	}
 	return f, err
 }
 
 func (p descriptorWaiter) List(dir string) (names []string, err error) {
-	for names, err = p.FS.List(dir); p.again(err); names, err = p.FS.List(dir) {
+	for names, err = p.FS.List(dir); p.shouldRetry(err); names, err = p.FS.List(dir) {
 	}
 	return names, err
 }
 
 func (p descriptorWaiter) SyncDir(dir string) (err error) {
-	for err = p.FS.SyncDir(dir); p.again(err); err = p.FS.SyncDir(dir) {
+	for err = p.FS.SyncDir(dir); p.shouldRetry(err); err = p.FS.SyncDir(dir) {
 	}
 	return err
 }
 
 // shouldRetry reports whether an operation that returned err should be retried. If so, it pauses
 // briefly before returning.
-func (p descriptorWaiter) again(err error) bool {
+func (p descriptorWaiter) shouldRetry(err error) bool {
 	if !OutOfDescriptors(err) || p.ctx.Err() != nil {
 		return false
 	}

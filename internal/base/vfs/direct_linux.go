@@ -25,8 +25,8 @@ type directFile struct {
 	// end is the offset just past the last write, or -1 if it is unknown. buf starts with the bytes
 	// of the partial block that precede end, so that a sequential write does not have to read them
 	// from the disk.
-	end     int64
-	refused bool // a direct write was rejected, so the page cache is used instead
+	end      int64
+	rejected bool // a direct write was rejected, so the page cache is used instead
 }
 
 // bypassCache switches f to direct I/O. If that is not possible, it returns f unchanged.
@@ -52,7 +52,7 @@ func setDirect(f *os.File, on bool) error {
 
 // WriteAt implements io.WriterAt.
 func (d *directFile) WriteAt(p []byte, off int64) (n int, err error) {
-	for n < len(p) && !d.refused {
+	for n < len(p) && !d.rejected {
 		piece := p[n:min(len(p), n+directBytes)]
 		switch err := d.write(piece, off+int64(n)); {
 		case err == nil:
@@ -60,7 +60,7 @@ func (d *directFile) WriteAt(p []byte, off int64) (n int, err error) {
 		case errors.Is(err, unix.EINVAL) && setDirect(d.f, false) == nil:
 			// The file system requires a larger alignment and has written nothing. Fall back to the
 			// page cache.
-			d.refused = true
+			d.rejected = true
 		default:
 			return n, err
 		}

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestDirectIO_CacheIsBypassedWhereTheFileSystemCan(t *testing.T) {
+func TestDirectIO_IsUsedWhereSupported(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	f := bypassed(t, OS(), name, make([]byte, BlockBytes))
 	defer f.Close()
@@ -23,7 +23,7 @@ func TestDirectIO_CacheIsBypassedWhereTheFileSystemCan(t *testing.T) {
 	}
 }
 
-func TestDirectIO_RefusedDirectWriteGoesToThePageCache(t *testing.T) {
+func TestDirectIO_FallsBackToPageCacheWhenRejected(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	want := make([]byte, BlockBytes)
 	f := bypassed(t, OS(), name, want)

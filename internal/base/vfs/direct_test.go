@@ -69,7 +69,7 @@ func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 	})
 }
 
-func TestDirectIO_BypassingTheCacheDoesNotGrowAFileThatEndsWithinABlock(t *testing.T) {
+func TestDirectIO_DoesNotGrowFileThatEndsMidBlock(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	f := bypassed(t, OS(), name, []byte("ab\x00\x00"))
 	defer f.Close()

@@ -68,7 +68,7 @@ type injectFS struct {
 }
 
 // runHook calls the hook for an operation on the named file or directory.
-func (i *injectFS) ask(kind Kind, name string) error { return i.hook(Op{Kind: kind, Name: name}) }
+func (i *injectFS) runHook(kind Kind, name string) error { return i.hook(Op{Kind: kind, Name: name}) }
 
 func (i *injectFS) Create(name string) (File, error) { return i.open(OpCreate, name, i.fs.Create) }
 
@@ -79,7 +79,7 @@ func (i *injectFS) OpenReadWrite(name string) (File, error) {
 }
 
 func (i *injectFS) Remove(name string) error {
-	if err := i.ask(OpRemove, name); err != nil {
+	if err := i.runHook(OpRemove, name); err != nil {
 		return err
 	}
 	return i.fs.Remove(name)
@@ -93,7 +93,7 @@ func (i *injectFS) Rename(oldname, newname string) error {
 }
 
 func (i *injectFS) MkdirAll(dir string) error {
-	if err := i.ask(OpMkdir, dir); err != nil {
+	if err := i.runHook(OpMkdir, dir); err != nil {
 		return err
 	}
 	return i.fs.MkdirAll(dir)
@@ -101,7 +101,7 @@ func (i *injectFS) MkdirAll(dir string) error {
 
 // query calls the hook and then, if the hook succeeds, returns the result of do.
 func query[T any](i *injectFS, kind Kind, name string, do func(string) (T, error)) (none T, err error) {
-	if err := i.ask(kind, name); err != nil {
+	if err := i.runHook(kind, name); err != nil {
 		return none, err
 	}
 	return do(name)
@@ -112,7 +112,7 @@ func (i *injectFS) List(dir string) ([]string, error) { return query(i, OpList, 
 func (i *injectFS) Stat(name string) (Info, error) { return query(i, OpStat, name, i.fs.Stat) }
 
 func (i *injectFS) SyncDir(dir string) error {
-	if err := i.ask(OpSyncDir, dir); err != nil {
+	if err := i.runHook(OpSyncDir, dir); err != nil {
 		return err
 	}
 	return i.fs.SyncDir(dir)
@@ -140,61 +140,61 @@ type injectFile struct {
 }
 
 // runHook calls the hook for an operation on n bytes of the file at offset off.
-func (f *injectFile) ask(kind Kind, off int64, n int) error {
+func (f *injectFile) runHook(kind Kind, off int64, n int) error {
 	return f.hook(Op{Kind: kind, Name: f.Name(), Off: off, Len: n})
 }
 
 func (f *injectFile) Read(p []byte) (int, error) {
-	if err := f.ask(OpRead, -1, len(p)); err != nil {
+	if err := f.runHook(OpRead, -1, len(p)); err != nil {
 		return 0, err
 	}
 	return f.File.Read(p)
 }
 
 func (f *injectFile) ReadAt(p []byte, off int64) (int, error) {
-	if err := f.ask(OpRead, off, len(p)); err != nil {
+	if err := f.runHook(OpRead, off, len(p)); err != nil {
 		return 0, err
 	}
 	return f.File.ReadAt(p, off)
 }
 
 func (f *injectFile) Write(p []byte) (int, error) {
-	if err := f.ask(OpWrite, -1, len(p)); err != nil {
+	if err := f.runHook(OpWrite, -1, len(p)); err != nil {
 		return 0, err
 	}
 	return f.File.Write(p)
 }
 
 func (f *injectFile) WriteAt(p []byte, off int64) (int, error) {
-	if err := f.ask(OpWrite, off, len(p)); err != nil {
+	if err := f.runHook(OpWrite, off, len(p)); err != nil {
 		return 0, err
 	}
 	return f.File.WriteAt(p, off)
 }
 
 func (f *injectFile) Sync() error {
-	if err := f.ask(OpSync, 0, 0); err != nil {
+	if err := f.runHook(OpSync, 0, 0); err != nil {
 		return err
 	}
 	return f.File.Sync()
 }
 
 func (f *injectFile) Truncate(size int64) error {
-	if err := f.ask(OpTruncate, size, 0); err != nil {
+	if err := f.runHook(OpTruncate, size, 0); err != nil {
 		return err
 	}
 	return f.File.Truncate(size)
 }
 
 func (f *injectFile) Allocate(off, n int64) error {
-	if err := f.ask(OpAllocate, off, int(n)); err != nil {
+	if err := f.runHook(OpAllocate, off, int(n)); err != nil {
 		return err
 	}
 	return f.File.Allocate(off, n)
 }
 
 func (f *injectFile) Close() error {
-	if err := f.ask(OpClose, 0, 0); err != nil {
+	if err := f.runHook(OpClose, 0, 0); err != nil {
 		return err
 	}
 	return f.File.Close()

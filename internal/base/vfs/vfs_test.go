@@ -20,25 +20,25 @@ func TestImplementations_Agree(t *testing.T) {
 			return Inject(newMemDirFS(t, "/data"), func(Op) error { return nil }), "/data"
 		},
 	}
-	questions := map[string]func(t *testing.T, fs FS, dir string){
-		"create, write, read back":        askReadBack,
-		"create truncates existing file":  askCreateEmpties,
-		"missing files are ErrNotExist":   askMissing,
-		"open is for reading only":        askReadOnly,
-		"rename replaces":                 askRename,
-		"remove leaves open files usable": askRemoveOpen,
-		"list is sorted base names":       askList,
-		"truncate and allocate":           askSizes,
-		"positioned writes past the end":  askHoles,
-		"locks exclude until closed":      askLock,
-		"closed file rejects all calls":   askClosed,
-		"free space is known":             askFree,
+	checks := map[string]func(t *testing.T, fs FS, dir string){
+		"create, write, read back":        checkReadBack,
+		"create truncates existing file":  checkCreateTruncates,
+		"missing files are ErrNotExist":   checkMissing,
+		"open is for reading only":        checkReadOnly,
+		"rename replaces":                 checkRename,
+		"remove leaves open files usable": checkRemoveOpen,
+		"list is sorted base names":       checkList,
+		"truncate and allocate":           checkSizes,
+		"positioned writes past the end":  checkHoles,
+		"locks exclude until closed":      checkLock,
+		"closed file rejects all calls":   checkClosed,
+		"free space is known":             checkFree,
 	}
 	for name, root := range roots {
-		for question, ask := range questions {
-			t.Run(name+"/"+question, func(t *testing.T) {
+		for checkName, check := range checks {
+			t.Run(name+"/"+checkName, func(t *testing.T) {
 				fs, dir := root(t)
-				ask(t, fs, dir)
+				check(t, fs, dir)
 			})
 		}
 	}
@@ -77,7 +77,7 @@ func read(tb testing.TB, fs FS, name string) string {
 	return string(b)
 }
 
-func askReadBack(t *testing.T, fs FS, dir string) {
+func checkReadBack(t *testing.T, fs FS, dir string) {
 	name := filepath.Join(dir, "a")
 	f, err := fs.Create(name)
 	must(t, err)
@@ -117,7 +117,7 @@ func askReadBack(t *testing.T, fs FS, dir string) {
 	}
 }
 
-func askCreateEmpties(t *testing.T, fs FS, dir string) {
+func checkCreateTruncates(t *testing.T, fs FS, dir string) {
 	name := filepath.Join(dir, "a")
 	write(t, fs, name, "long contents")
 	write(t, fs, name, "short")
@@ -126,7 +126,7 @@ func askCreateEmpties(t *testing.T, fs FS, dir string) {
 	}
 }
 
-func askMissing(t *testing.T, fs FS, dir string) {
+func checkMissing(t *testing.T, fs FS, dir string) {
 	missing := filepath.Join(dir, "no such file")
 	_, openErr := fs.Open(missing)
 	_, rwErr := fs.OpenReadWrite(missing)
@@ -143,7 +143,7 @@ func askMissing(t *testing.T, fs FS, dir string) {
 	}
 }
 
-func askReadOnly(t *testing.T, fs FS, dir string) {
+func checkReadOnly(t *testing.T, fs FS, dir string) {
 	name := filepath.Join(dir, "a")
 	write(t, fs, name, "x")
 	f, err := fs.Open(name)
@@ -163,7 +163,7 @@ func askReadOnly(t *testing.T, fs FS, dir string) {
 	}
 }
 
-func askRename(t *testing.T, fs FS, dir string) {
+func checkRename(t *testing.T, fs FS, dir string) {
 	a := filepath.Join(dir, "a")
 	b := filepath.Join(dir, "b")
 	write(t, fs, a, "from a")
@@ -177,7 +177,7 @@ func askRename(t *testing.T, fs FS, dir string) {
 	}
 }
 
-func askRemoveOpen(t *testing.T, fs FS, dir string) {
+func checkRemoveOpen(t *testing.T, fs FS, dir string) {
 	name := filepath.Join(dir, "a")
 	write(t, fs, name, "kept")
 	f, err := fs.Open(name)
@@ -190,7 +190,7 @@ func askRemoveOpen(t *testing.T, fs FS, dir string) {
 	must(t, f.Close())
 }
 
-func askList(t *testing.T, fs FS, dir string) {
+func checkList(t *testing.T, fs FS, dir string) {
 	sub := filepath.Join(dir, "deep", "down")
 	must(t, fs.MkdirAll(sub))
 	must(t, fs.MkdirAll(sub))
@@ -217,7 +217,7 @@ func askList(t *testing.T, fs FS, dir string) {
 	}
 }
 
-func askSizes(t *testing.T, fs FS, dir string) {
+func checkSizes(t *testing.T, fs FS, dir string) {
 	f, err := fs.Create(filepath.Join(dir, "a"))
 	must(t, err)
 	defer f.Close()
@@ -238,7 +238,7 @@ func askSizes(t *testing.T, fs FS, dir string) {
 	}
 }
 
-func askHoles(t *testing.T, fs FS, dir string) {
+func checkHoles(t *testing.T, fs FS, dir string) {
 	f, err := fs.Create(filepath.Join(dir, "a"))
 	must(t, err)
 	defer f.Close()
@@ -252,7 +252,7 @@ func askHoles(t *testing.T, fs FS, dir string) {
 	}
 }
 
-func askLock(t *testing.T, fs FS, dir string) {
+func checkLock(t *testing.T, fs FS, dir string) {
 	name := filepath.Join(dir, "LOCK")
 	l, err := fs.Lock(name)
 	must(t, err)
@@ -265,7 +265,7 @@ func askLock(t *testing.T, fs FS, dir string) {
 	must(t, l.Close())
 }
 
-func askClosed(t *testing.T, fs FS, dir string) {
+func checkClosed(t *testing.T, fs FS, dir string) {
 	f, err := fs.Create(filepath.Join(dir, "a"))
 	must(t, err)
 	must(t, f.Close())
@@ -284,7 +284,7 @@ func askClosed(t *testing.T, fs FS, dir string) {
 	}
 }
 
-func askFree(t *testing.T, fs FS, dir string) {
+func checkFree(t *testing.T, fs FS, dir string) {
 	if n, err := fs.Free(dir); n == 0 || err != nil {
 		t.Errorf("Free() = %d, %v, want a positive number", n, err)
 	}

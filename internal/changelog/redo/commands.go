@@ -108,7 +108,7 @@ func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err er
 	}
 	c.Database, _ = database.Split(keys.At(0))
 	// The log stores MOVE in an internal form, with a source key and a destination key.
-	if spec.RightsOf == "move" {
+	if spec.PermissionsOf == "move" {
 		to, key := database.Split(keys.At(1))
 		c.Args = words("MOVE", key, number(to))
 		c.Keys = []int{1}
@@ -116,8 +116,8 @@ func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err er
 	}
 	args[0] = bytes.ToUpper(args[0])
 	for i := range keys.Len() {
-		c.Keys = append(c.Keys, keys.Place(i))
-		_, args[keys.Place(i)] = database.Split(keys.At(i))
+		c.Keys = append(c.Keys, keys.Position(i))
+		_, args[keys.Position(i)] = database.Split(keys.At(i))
 	}
 	c.Args = args
 	return c, nil

@@ -185,7 +185,7 @@ func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, err
 	const argsOfOneKey = 1024 // enough to show the start of a command
 	head, count, isCall := command.CutOpHead(window)
 	if head == nil {
-		return nil, changelog.ErrDamaged
+		return nil, changelog.ErrCorrupt
 	}
 	op := slices.Clone(head)
 	_, _ = d.in.Discard(len(head)) // cannot fail: these bytes are buffered
@@ -225,7 +225,7 @@ func (d *OpReader) readField(source *io.SectionReader, keep int) ([]byte, error)
 		return nil, err
 	}
 	if length > uint64(source.Size()-d.offsetIn(source)) {
-		return nil, changelog.ErrDamaged
+		return nil, changelog.ErrCorrupt
 	}
 	field := make([]byte, min(length, uint64(keep)))
 	if _, err := io.ReadFull(d.in, field); err != nil {

@@ -113,7 +113,7 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 		if r != nil && len(r.Gaps()) > 0 {
 			hint = "list the gaps with history --archive, then use undo --archive to restore a time outside them"
 		}
-		return nil, refused("that point in time cannot be restored: "+gap.Error(), hint)
+		return nil, rejected("that point in time cannot be restored: "+gap.Error(), hint)
 	}
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func explainMemory(err error) error {
 	if !errors.Is(err, undo.ErrMemory) {
 		return err
 	}
-	return refused(undo.ErrMemory.Error()+"; nothing was changed", "run the command somewhere with more "+
+	return rejected(undo.ErrMemory.Error()+"; nothing was changed", "run the command somewhere with more "+
 		"free memory, such as the Helm chart's undo job, or undo fewer keys at a time with --database, "+
 		"--prefix or --key")
 }

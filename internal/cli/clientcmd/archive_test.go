@@ -16,7 +16,7 @@ import (
 // One node archives its writes, a function and a flush. Every command that reads archives is then
 // run against the result, mostly from a second, unrelated node. Finally, an archive file is
 // truncated, which both verify and restore must detect.
-func TestArchive_ServesHistoryUndoVerifyAndRestore(t *testing.T) {
+func TestArchive_SupportsHistoryUndoVerifyAndRestore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dataDir := t.TempDir()
 		place := filepath.Join(t.TempDir(), "archive")

@@ -248,7 +248,7 @@ func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, err
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):
 		return nil, checkFailed(err.Error(), "finish it with: vega-client backup DIR --resume")
-	case errors.Is(err, backup.ErrDamaged):
+	case errors.Is(err, backup.ErrCorrupt):
 		return nil, checkFailed(err.Error(), backupHint)
 	}
 	return b, err

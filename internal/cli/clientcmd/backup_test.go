@@ -80,7 +80,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 
 // Fault 34: restoring a backup into a cluster with a different ID must be rejected unless
 // --into-other-cluster is given.
-func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
+func TestRestore_IntoAnotherClusterRequiresAFlag(t *testing.T) {
 	from := serve(t, partitions(3))
 	dir := filepath.Join(t.TempDir(), "b")
 	from.run(t, "set", "k", "old").want(t, exitOK, "OK\n", "")
@@ -123,7 +123,7 @@ func TestRestore_KeepsTheOtherSearchIndexes(t *testing.T) {
 	to.run(t, "ft.info", "both").want(t, exitOK, "~ofBackup", "")
 }
 
-func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
+func TestRestore_ReportsCorruptFilesAndWritesNothing(t *testing.T) {
 	from := serve(t, partitions(4))
 	dir := filepath.Join(t.TempDir(), "b")
 	someData(t, from)
@@ -196,7 +196,7 @@ func (c interruptingAPI) Forward(ctx context.Context, partition int, req *wire.R
 	return c.API.Forward(ctx, partition, req, reply)
 }
 
-func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {
+func TestBackup_ManifestIsMachineReadable(t *testing.T) {
 	w := serve(t, partitions(2))
 	dir := filepath.Join(t.TempDir(), "b")
 	w.run(t, "set", "k", "v").want(t, exitOK, "OK\n", "")
@@ -210,7 +210,7 @@ func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {
 	}
 }
 
-func TestRestore_IgnoresALowerValueLimitAndNamesARefusedEntry(t *testing.T) {
+func TestRestore_IgnoresALowerValueLimitAndNamesARejectedEntry(t *testing.T) {
 	from := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 })
 	dir := filepath.Join(t.TempDir(), "b")
 	from.stdin = strings.Repeat("x", 3<<19)

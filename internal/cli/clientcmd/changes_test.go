@@ -38,7 +38,7 @@ func TestChanges_PrintsChanges(t *testing.T) {
 		fmt.Sprintf(`{"key":"k","position":"%s@00000001","type":"modified","value":"d","version":%s}`+"\n", second, second), "")
 }
 
-func TestChanges_PrintsTransactionsAndSaysThatAHashIsLeftOut(t *testing.T) {
+func TestChanges_PrintsTransactionsAndMarksOmittedHashValues(t *testing.T) {
 	w := serve(t, func(c *vegadb.Config) {
 		c.InMemory = false
 		c.DataDir = t.TempDir()

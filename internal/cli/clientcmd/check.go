@@ -179,7 +179,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 	if err := f.writeFiles(r); err != nil {
 		return err
 	}
-	return f.judged(r)
+	return f.exitError(r)
 }
 
 // anyNodeDialer returns a function that opens a RESP connection to a randomly chosen node.
@@ -203,7 +203,7 @@ func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn,
 
 // exitError returns an error that carries the exit code for the verdict selected by --judge, or nil
 // if the check passed.
-func (f *checkFlags) judged(r *checker.Result) error {
+func (f *checkFlags) exitError(r *checker.Result) error {
 	switch verdict := f.verdict(r); {
 	case verdict == history.Illegal:
 		return &silentError{exitCheck}
@@ -215,7 +215,7 @@ func (f *checkFlags) judged(r *checker.Result) error {
 
 // verdict returns the worse of the verdicts for single-key operations and for transactions.
 func (f *checkFlags) verdict(r *checker.Result) history.Verdict {
-	verdict := f.decides(r).Verdict
+	verdict := f.decidingReport(r).Verdict
 	if r.Transactions != nil && r.Transactions.Verdict != history.Legal && verdict != history.Illegal {
 		return r.Transactions.Verdict
 	}
@@ -223,7 +223,7 @@ func (f *checkFlags) verdict(r *checker.Result) history.Verdict {
 }
 
 // decidingReport returns the report that --judge selects.
-func (f *checkFlags) decides(r *checker.Result) *history.Report {
+func (f *checkFlags) decidingReport(r *checker.Result) *history.Report {
 	if f.judge == judgeStrict && r.AsLinearizable != nil {
 		return r.AsLinearizable
 	}
@@ -250,7 +250,7 @@ func (f *checkFlags) writeFiles(r *checker.Result) error {
 			return fmt.Errorf("--history: %w", err)
 		}
 	}
-	problems := f.decides(r).Problems
+	problems := f.decidingReport(r).Problems
 	if f.htmlFile == "" || len(problems) == 0 {
 		return nil
 	}

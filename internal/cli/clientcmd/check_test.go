@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
-func TestCheck_FindsAServerThatKeepsItsPromisesLegal(t *testing.T) {
+func TestCheck_ReportsACorrectServerAsLegal(t *testing.T) {
 	w := serve(t)
 	file := filepath.Join(t.TempDir(), "history.json")
 	r := w.run(t, "check", "--duration", "300ms", "--rate", "0", "--history", file)
@@ -43,7 +43,7 @@ func TestCheck_FindsAServerThatKeepsItsPromisesLegal(t *testing.T) {
 	w.run(t, "scan", "--prefix", "mine/42-").want(t, exitOK, "~mine/42-", "")
 }
 
-func TestCheck_FindsTheTransactionsOfAServerSerializable(t *testing.T) {
+func TestCheck_ReportsTransactionsAsSerializable(t *testing.T) {
 	w := serve(t)
 	w.run(t, "check", "--transactions", "--duration", "200ms").
 		want(t, exitOK, "~legal: transactions are strictly serializable\nseed 42\n", "~checking")
@@ -68,7 +68,7 @@ lost value: a lacks 1
 	if text := checkText(f, r, style{}); !strings.Contains(text, want) {
 		t.Errorf("checkText() = %q, want it to contain %q", text, want)
 	}
-	if err, ok := f.judged(r).(*silentError); !ok || err.code != exitCheck {
+	if err, ok := f.exitError(r).(*silentError); !ok || err.code != exitCheck {
 		t.Errorf("exitError() = %v, want exit code 9", err)
 	}
 }
@@ -116,7 +116,7 @@ func deleteOne(ctx context.Context, c *client.Client) error {
 	}
 }
 
-func TestCheck_EndsWithCtrlCAndJudges(t *testing.T) {
+func TestCheck_ReportsAVerdictAfterCtrlC(t *testing.T) {
 	w := serve(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	var out, errOut bytes.Buffer
@@ -135,7 +135,7 @@ func TestCheck_EndsWithCtrlCAndJudges(t *testing.T) {
 	}
 }
 
-func TestCheck_RefusesInvalidFlags(t *testing.T) {
+func TestCheck_RejectsInvalidFlags(t *testing.T) {
 	for _, c := range []struct{ flag, value, text string }{
 		{"--consistency", "eventual", "~use linearizable, lease, session, bounded or local"},
 		{"--judge", "me", "~use level or linearizable"},
@@ -149,7 +149,7 @@ func TestCheck_RefusesInvalidFlags(t *testing.T) {
 
 // A stale read is legal at the local level, but is not linearizable. The report must show both
 // findings, and --judge must decide which of them sets the exit code.
-func TestCheck_ShowsWhatAWeakLevelCosts(t *testing.T) {
+func TestCheck_ReportsStaleReadsAtAWeakLevel(t *testing.T) {
 	stale := history.History{
 		{Client: 0, Kind: history.Put, Key: "k", Value: "a", Call: 1, Return: 2, Reply: history.Reply{Outcome: history.OK, Version: 1}},
 		{Client: 0, Kind: history.Put, Key: "k", Value: "b", Call: 3, Return: 4, Reply: history.Reply{Outcome: history.OK, Version: 2}},
@@ -165,16 +165,16 @@ func TestCheck_ShowsWhatAWeakLevelCosts(t *testing.T) {
 			t.Errorf("checkText() does not contain %q:\n%s", part, text)
 		}
 	}
-	if err := f.judged(r); err != nil {
+	if err := f.exitError(r); err != nil {
 		t.Errorf("exitError() with --judge level = %v, want nil", err)
 	}
 	f.judge = judgeStrict
-	if err, ok := f.judged(r).(*silentError); !ok || err.code != exitCheck {
+	if err, ok := f.exitError(r).(*silentError); !ok || err.code != exitCheck {
 		t.Errorf("exitError() with --judge linearizable = %v, want exit code 9", err)
 	}
 	r.AsLinearizable = nil
 	r.Unread = 1
-	if err, ok := f.judged(r).(*silentError); !ok || err.code != exitUndecided {
+	if err, ok := f.exitError(r).(*silentError); !ok || err.code != exitUndecided {
 		t.Errorf("exitError() with an unread key = %v, want exit code 11", err)
 	}
 }

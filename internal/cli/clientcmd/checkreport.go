@@ -49,7 +49,7 @@ func checkText(f *checkFlags, r *checker.Result, s style) string {
 	if r.Transactions != nil {
 		writeTransactions(&out, r.Transactions, s)
 	}
-	writeRest(&out, f, r)
+	writeFooter(&out, f, r)
 	return out.String()
 }
 
@@ -112,7 +112,7 @@ func writeProblems(out *strings.Builder, r *history.Report) {
 
 // writeFooter reports any keys that the check left on the server, and the seed that is needed to
 // reproduce the run.
-func writeRest(out *strings.Builder, f *checkFlags, r *checker.Result) {
+func writeFooter(out *strings.Builder, f *checkFlags, r *checker.Result) {
 	if r.Left > 0 {
 		why := ""
 		if r.Clean != nil {

@@ -99,7 +99,7 @@ func resolve(v *view, arg string) (*wire.NodeStatus, error) {
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
 		all = append(all, n.Name)
-		if describes(n, arg) {
+		if matchesNode(n, arg) {
 			found = n
 			candidates = append(candidates, fmt.Sprintf("%s (%s, %s)", n.Name, n.Addr, n.State))
 		}
@@ -117,12 +117,12 @@ func resolve(v *view, arg string) (*wire.NodeStatus, error) {
 
 // minIDDigits is the shortest ID prefix that is accepted. It keeps a short name such as db1 from
 // matching another node's ID.
-const leastIDDigits = 4
+const minIDDigits = 4
 
 // matchesNode reports whether a NODE argument refers to n. It accepts every form of the name that
 // meta.State.NameOf can produce, so that a name copied from an earlier status still works after
 // other nodes have joined or left.
-func describes(n *wire.NodeStatus, arg string) bool {
+func matchesNode(n *wire.NodeStatus, arg string) bool {
 	name, _, _ := strings.Cut(n.Name, "/")
 	name, _, _ = strings.Cut(name, ":")
 	_, port, _ := net.SplitHostPort(n.Addr)
@@ -133,7 +133,7 @@ func describes(n *wire.NodeStatus, arg string) bool {
 	case strings.Contains(arg, ":"):
 		return n.State != wire.NodeRemoved && slices.Contains([]string{n.Addr, n.PeerAddr, n.AdminAddr}, arg)
 	}
-	return len(arg) >= leastIDDigits && strings.HasPrefix(n.ID, strings.ToLower(arg))
+	return len(arg) >= minIDDigits && strings.HasPrefix(n.ID, strings.ToLower(arg))
 }
 
 // findNode fetches the cluster's status and resolves a NODE argument in it.

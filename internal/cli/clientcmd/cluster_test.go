@@ -38,7 +38,7 @@ func TestStatus_ShowsTransactionsAcrossPartitionsOnlyIfThereAreSeveral(t *testin
 	}
 }
 
-func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
+func TestStatus_ShowsInternalDetailsOnlyWithVerbose(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	f.change(func(f *fakeAdminServer) { f.status.PeerProtocol = 1 })
 	for command, internal := range map[string][]string{
@@ -59,7 +59,7 @@ func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
 	w.run(t, "cluster", "status").want(t, exitOK, "~new features need version 2: upgrade nodes db1, db3", "")
 }
 
-func TestNodes_ClaimsNoKeysMemoryOrLagOfANodeThatIsDown(t *testing.T) {
+func TestNodes_OmitsTheFiguresOfANodeThatIsDown(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	f.change(func(f *fakeAdminServer) { f.status.Nodes[2].State = wire.NodeDown })
 	out := w.run(t, "cluster", "nodes").out
@@ -102,7 +102,7 @@ func TestStatus_ReportsProblems(t *testing.T) {
 	}
 }
 
-func TestStatus_CheckFailsWithoutASafetyNet(t *testing.T) {
+func TestStatus_CheckFailsIfUndoArchiveOrStandbyIsUnusable(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	for net, edit := range map[string]func(*wire.ClusterStatus){
 		"undo":        func(st *wire.ClusterStatus) { st.ChangeLog = &wire.ChangeLogStatus{Problem: "why"} },
@@ -117,7 +117,7 @@ func TestStatus_CheckFailsWithoutASafetyNet(t *testing.T) {
 	}
 }
 
-func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
+func TestStatus_ShowsNotesAndMovesInProgress(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	f.change(func(f *fakeAdminServer) {
 		f.status.Paused = true
@@ -144,12 +144,12 @@ func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 	}
 }
 
-func TestStatus_NamesDamagedCopies(t *testing.T) {
+func TestStatus_ReportsCorruptReplicas(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	f.change(func(f *fakeAdminServer) {
 		for i := range f.status.Nodes {
 			if f.status.Nodes[i].ID == f.status.Partitions[3].Replicas[1].Node {
-				f.status.Nodes[i].Damaged = []int{3}
+				f.status.Nodes[i].Corrupt = []int{3}
 			}
 		}
 	})
@@ -158,7 +158,7 @@ func TestStatus_NamesDamagedCopies(t *testing.T) {
 	w.run(t, "cluster", "partitions").want(t, exitOK, "~replicas, 1 damaged", "")
 }
 
-func TestStatus_SaysHowManyReplicasAreYetToMove(t *testing.T) {
+func TestStatus_CountsPendingMoves(t *testing.T) {
 	st := &wire.ClusterStatus{Moves: make([]wire.MoveStatus, 4), MovesWaiting: 1240}
 	if text := summary(st); !strings.Contains(text, "4 replicas on the way, 1,240 to come") {
 		t.Errorf("summary does not count the pending moves:\n%s", text)
@@ -171,7 +171,7 @@ func TestStatus_SaysHowManyReplicasAreYetToMove(t *testing.T) {
 
 // summary returns the summary lines at the top of the status output.
 func summary(st *wire.ClusterStatus) string {
-	return newView(st).summaryText(layout{}, status.Judge(st))
+	return newView(st).summaryText(layout{}, status.Evaluate(st))
 }
 
 func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
@@ -206,7 +206,7 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 	for _, name := range []string{"db2", "db2:8342", "db2/3f2a", "db2:8342/3f2a", nodeB, "3f2a9", "3F2A9", "10.0.0.2:8342", "10.0.0.2:8344"} {
 		w.run(t, "cluster", "undrain", name).want(t, exitOK, "db2 was not being drained\n", "")
 	}
-	for _, r := range f.asked() {
+	for _, r := range f.received() {
 		if r.Op != wire.AdminUndrain || r.Node != nodeB {
 			t.Errorf("server received %+v, want a request to undrain db2", r)
 		}
@@ -239,7 +239,7 @@ func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
 	w.run(t, "cluster", "remove", "db3").want(t, exitOK, "~is being removed", "~to wait until it is no longer a member: vega-client cluster remove db3 --wait\n")
 	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "db3 is no longer a member\n",
 		"~to wait until its replicas have been recreated: vega-client cluster status --wait\n")
-	asked := f.asked()
+	asked := f.received()
 	if last := asked[len(asked)-1]; last.Op != wire.AdminRemove || !last.Force || last.Node != nodeC {
 		t.Errorf("last request = %+v, want a forced removal of db3", last)
 	}
@@ -250,21 +250,21 @@ func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
 	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "~", "~warning: 8 partitions without a majority when db3 is gone: 0–7")
 }
 
-func TestCluster_RefusalIsShownWithItsText(t *testing.T) {
+func TestCluster_RejectionShowsTheServersMessage(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	f.change(func(f *fakeAdminServer) {
-		f.refuse = &wire.Error{Status: wire.InvalidArgument, Text: "the node still has 8 replicas: drain it first"}
+		f.reject = &wire.Error{Status: wire.InvalidArgument, Text: "the node still has 8 replicas: drain it first"}
 	})
 	w.run(t, "cluster", "remove", "db3").want(t, exitError, "", "~vega-client: the node still has 8 replicas: drain it first")
-	f.change(func(f *fakeAdminServer) { f.refuse = &wire.Error{Status: wire.PermissionDenied, Text: "not you"} })
+	f.change(func(f *fakeAdminServer) { f.reject = &wire.Error{Status: wire.PermissionDenied, Text: "not you"} })
 	w.run(t, "cluster", "pause").want(t, exitDenied, "", "~not you")
 }
 
-func TestCluster_RequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
+func TestCluster_RetriesAfterALostReply(t *testing.T) {
 	f, w := newFakeAdminServer(t)
-	f.change(func(f *fakeAdminServer) { f.unheard = 1 })
+	f.change(func(f *fakeAdminServer) { f.dropNext = 1 })
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement was already paused\n", "")
-	if n := len(f.asked()); n != 2 {
+	if n := len(f.received()); n != 2 {
 		t.Errorf("server received %d requests, want 2", n)
 	}
 }
@@ -276,7 +276,7 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f, w := newFakeAdminServer(t)
 		f.change(func(f *fakeAdminServer) {
-			f.look = func(f *fakeAdminServer) {
+			f.onPoll = func(f *fakeAdminServer) {
 				if n := f.node(nodeC); n.State == wire.NodeDraining {
 					n.Replicas = max(n.Replicas-5, 0)
 					if n.Replicas == 0 {
@@ -291,8 +291,8 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 		w.terminal = false
 		f.change(func(f *fakeAdminServer) {
 			f.status = threeNodes()
-			f.look = func(f *fakeAdminServer) {
-				if f.looks%3 == 0 {
+			f.onPoll = func(f *fakeAdminServer) {
+				if f.polls%3 == 0 {
 					f.status.Nodes = f.status.Nodes[:2]
 				} else if len(f.status.Nodes) == 3 {
 					f.status.Nodes[2].State = wire.NodeDraining
@@ -300,7 +300,7 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 			}
 		})
 		w.run(t, "cluster", "remove", "db3", "--wait").want(t, exitOK, "~db3 is no longer a member: ", "~")
-		f.change(func(f *fakeAdminServer) { f.status, f.look = threeNodes(), nil })
+		f.change(func(f *fakeAdminServer) { f.status, f.onPoll = threeNodes(), nil })
 		w.run(t, "cluster", "drain", "db3", "--wait", "--within", "1ms").want(t, exitNotYet, "",
 			"~still not done after")
 		w.run(t, "cluster", "drain", "db3", "--within", "1ms").want(t, exitUsage, "", "~--within requires --wait")
@@ -313,8 +313,8 @@ func TestRemoveByForce_WaitsUntilTheReplicasAreRebuilt(t *testing.T) {
 		f, w := newFakeAdminServer(t)
 		f.change(func(f *fakeAdminServer) {
 			f.status.Nodes[2].State = wire.NodeDown
-			f.look = func(f *fakeAdminServer) {
-				switch f.looks {
+			f.onPoll = func(f *fakeAdminServer) {
+				switch f.polls {
 				case 1:
 				case 2:
 					f.status.Nodes[2].State = wire.NodeRemoved
@@ -328,13 +328,13 @@ func TestRemoveByForce_WaitsUntilTheReplicasAreRebuilt(t *testing.T) {
 	})
 }
 
-func TestDrain_WaitEndsWhenTheDrainIsCancelled(t *testing.T) {
+func TestDrain_WaitEndsWhenTheDrainIsCanceled(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f, w := newFakeAdminServer(t)
 		f.change(func(f *fakeAdminServer) {
-			f.look = func(f *fakeAdminServer) {
-				if n := f.node(nodeC); f.looks == 3 {
+			f.onPoll = func(f *fakeAdminServer) {
+				if n := f.node(nodeC); f.polls == 3 {
 					n.State = wire.NodeActive
 					n.Draining = false
 				}
@@ -401,7 +401,7 @@ func TestCluster_AgesOfNodeStatesUseTheClustersClock(t *testing.T) {
 	}
 }
 
-func TestCluster_NameOrAddressOfTwoNodesIsRefused(t *testing.T) {
+func TestCluster_AmbiguousNodeIsRejected(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	f.change(func(f *fakeAdminServer) {
 		f.status.Nodes[0].Addr = f.status.Nodes[2].Addr
@@ -413,8 +413,8 @@ func TestCluster_NameOrAddressOfTwoNodesIsRefused(t *testing.T) {
 			`~"`+both+`" may be db3/3f2a (10.0.0.3:8342, down) or db3/91bc (10.0.0.3:8342, active): `+
 				"specify one of these names")
 	}
-	if n := len(f.asked()); n != 0 {
-		t.Errorf("server received %+v, want no requests", f.asked())
+	if n := len(f.received()); n != 0 {
+		t.Errorf("server received %+v, want no requests", f.received())
 	}
 	w.run(t, "cluster", "remove", "db3/3f2a", "--force").want(t, exitOK, "db3/3f2a is no longer a member\n", "~")
 }
@@ -432,7 +432,7 @@ func TestDrain_ProgressCountsMovesThatAreHalfDone(t *testing.T) {
 	})
 }
 
-func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
+func TestRebalance_WaitFlagWorksForRebalanceAndStatus(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f, w := newFakeAdminServer(t)
@@ -443,8 +443,8 @@ func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 			for p := range 6 {
 				f.status.Partitions[p].Replicas = f.status.Partitions[p].Replicas[:2]
 			}
-			f.look = func(f *fakeAdminServer) {
-				if p := f.looks - 2; p >= 0 && p < 6 {
+			f.onPoll = func(f *fakeAdminServer) {
+				if p := f.polls - 2; p >= 0 && p < 6 {
 					f.status.Partitions[p] = threeNodes().Partitions[p]
 					f.status.Partitions[min(p+1, 5)].Moving = p < 5
 				}
@@ -479,7 +479,7 @@ func TestUsers_AreListedAndReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.run(t, "cluster", "users", "--set", name).want(t, exitOK, "2 users on every node\n", "")
-	if asked := f.asked(); asked[len(asked)-1].Document != "user ops\n" {
+	if asked := f.received(); asked[len(asked)-1].Document != "user ops\n" {
 		t.Errorf("server received %+v, want the users file in the last request", asked)
 	}
 	f.change(func(f *fakeAdminServer) { f.users.Stopped = []string{"node db3"} })

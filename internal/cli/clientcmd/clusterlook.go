@@ -52,7 +52,7 @@ healthy, if a node is rejecting writes, or if undo, the archive or the standby i
 			var last *view // the most recent status
 			err := a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
 				last = v
-				h := status.Judge(v.Status)
+				h := status.Evaluate(v.Status)
 				return h.Verdict == status.Healthy && !h.Indexing, h.Line()
 			})
 			if last != nil && (err == nil || a.explain(err).Exit == exitNotYet) {
@@ -85,12 +85,12 @@ func newJudgedStatus(st *wire.ClusterStatus, h status.Health) judgedStatus {
 // showStatus fetches and prints the cluster's status. An in-memory node does not provide a cluster
 // status, so its health is derived from its statistics instead.
 func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
-	v, refusal := a.clusterStatus(ctx)
-	if refusal == nil {
-		return status.Judge(v.Status), a.printStatus(v)
+	v, statusErr := a.clusterStatus(ctx)
+	if statusErr == nil {
+		return status.Evaluate(v.Status), a.printStatus(v)
 	}
-	if !errors.Is(refusal, client.ErrUnsupported) {
-		return h, refusal
+	if !errors.Is(statusErr, client.ErrUnsupported) {
+		return h, statusErr
 	}
 	db, err := a.db(ctx)
 	if err != nil {
@@ -99,19 +99,19 @@ func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
 	var facts stats.Facts
 	text, err := db.Stats(ctx)
 	if err != nil || json.Unmarshal(text, &facts) != nil || facts.Node.Durability != "in-memory" {
-		return h, refusal
+		return h, statusErr
 	}
-	h = status.JudgeInMemory(facts.RefusesWrites)
+	h = status.EvaluateInMemory(facts.RejectsWrites)
 	return h, a.printEither("the in-memory node is "+h.Line()+"\n", newJudgedStatus(nil, h))
 }
 
 func (a *app) printStatus(v *view) error {
-	return a.printEither(statusText(v, a.layout(), a.Now()), newJudgedStatus(v.Status, status.Judge(v.Status)))
+	return a.printEither(statusText(v, a.layout(), a.Now()), newJudgedStatus(v.Status, status.Evaluate(v.Status)))
 }
 
 // statusText formats the complete output of cluster status.
 func statusText(v *view, l layout, now time.Time) string {
-	text := v.summaryText(l, status.Judge(v.Status)) + "\n" + v.nodesTable(l, now)
+	text := v.summaryText(l, status.Evaluate(v.Status)) + "\n" + v.nodesTable(l, now)
 	if len(v.Status.Moves) > 0 {
 		text += "\n" + v.movesTable(l)
 	}

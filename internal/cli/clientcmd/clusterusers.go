@@ -43,7 +43,7 @@ has permission to run ACL SETUSER.`,
 			where := " on every node"
 			if len(reply.Stopped) > 0 {
 				where = " on every running node"
-				a.tellStopped(reply.Stopped)
+				a.reportStopped(reply.Stopped)
 			}
 			if len(reply.Unconfirmed) > 0 {
 				return errors.New(wire.UnconfirmedUsersText + resp.OneLine(strings.Join(reply.Unconfirmed, ", ")))
@@ -66,7 +66,7 @@ has permission to run ACL SETUSER.`,
 }
 
 // reportStopped warns that the given nodes missed a change to the users because they are stopped.
-func (a *app) tellStopped(nodes []string) {
+func (a *app) reportStopped(nodes []string) {
 	if a.json {
 		writeJSON(a.Err, map[string]any{"stopped": nodes})
 		return
@@ -125,7 +125,7 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 // reportUsers tells the operator which users can access the data after a restore or on a standby.
 // This matters because users are not copied with the data, so data that was protected by passwords
 // at its source may now be open. The data has been copied either way, so reportUsers never fails.
-func (a *app) tellUsers(ctx context.Context) {
+func (a *app) reportUsers(ctx context.Context) {
 	var reply wire.AdminUsersReply
 	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminUsers}, &reply)
 	// The request fails at a router, for example, or for a user who only has write permission.

@@ -13,7 +13,7 @@ import (
 
 // Verification succeeds on a healthy cluster, through a router, and after a replica has been
 // replaced. Once a node is down, it must report an incomplete result instead of success.
-func TestClusterVerify_ClaimsOnlyWhatWasCompared(t *testing.T) {
+func TestClusterVerify_SucceedsOnlyIfAllReplicasWereCompared(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, w := serveCluster(t, 3)

@@ -228,7 +228,7 @@ func (v *view) followers(p *wire.PartitionStatus) string {
 		}
 		mark := ""
 		switch {
-		case v.Down(r.Node), v.Damaged(p.Number, r.Node):
+		case v.Down(r.Node), v.Corrupt(p.Number, r.Node):
 			mark = "!"
 		case r.Role == wire.ReplicaLearner:
 			mark = "+"

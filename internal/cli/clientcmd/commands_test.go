@@ -129,7 +129,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 	}
 }
 
-func TestCommands_UnreachableServerIsNamedWithWhatToTry(t *testing.T) {
+func TestCommands_UnreachableServerIsReportedWithAHint(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func TestCommands_UnreachableServerIsNamedWithWhatToTry(t *testing.T) {
 	world{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable, "", "~connection refused")
 }
 
-func TestCommands_SilentAddressIsNamedOrSkipped(t *testing.T) {
+func TestCommands_UnresponsiveAddressIsReportedOrSkipped(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
 	if err != nil {
@@ -176,7 +176,7 @@ func TestScan_ToAPipeKeepsOneEntryPerLine(t *testing.T) {
 	}
 }
 
-func TestDumpAndLoad_CarryEverythingOver(t *testing.T) {
+func TestDumpAndLoad_PreserveAllData(t *testing.T) {
 	from := serve(t)
 	dir := t.TempDir()
 	from.run(t, "set", "text", "größe ☃")
@@ -196,7 +196,7 @@ func TestDumpAndLoad_CarryEverythingOver(t *testing.T) {
 	from.run(t, "dump", filepath.Join(dir, "no", "such.jsonl")).want(t, exitError, "", "~no such file")
 }
 
-func TestLoad_NamesBadLines(t *testing.T) {
+func TestLoad_ReportsInvalidLines(t *testing.T) {
 	w := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 1 << 20 })
 	w.stdin = jsonLine("a", "1") + "bad\n" + jsonLine("c", "3")
 	w.run(t, "load", "-", "--format", "jsonl").want(t, exitError, "", "~-:2: not a JSON object")
@@ -214,7 +214,7 @@ func TestLoad_NamesBadLines(t *testing.T) {
 	w.run(t, "load", "/no/such/file").want(t, exitError, "", "~no such file")
 }
 
-func TestLoad_TakesPrefixTTLAndIfAbsent(t *testing.T) {
+func TestLoad_AppliesPrefixTTLAndIfAbsent(t *testing.T) {
 	w := serve(t)
 	w.run(t, "set", "w:apple", "kept")
 	w.stdin = "apple\nbanana\n"

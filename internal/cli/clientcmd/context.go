@@ -112,14 +112,14 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 func (s *session) readSettings() (*settingsFile, error) {
 	path := s.Getenv("VEGA_CLIENT_CONFIG")
 	if path == "" {
-		folder := s.Getenv("XDG_CONFIG_HOME")
-		if home := s.Getenv("HOME"); folder == "" && home != "" {
-			folder = filepath.Join(home, ".config")
+		dir := s.Getenv("XDG_CONFIG_HOME")
+		if home := s.Getenv("HOME"); dir == "" && home != "" {
+			dir = filepath.Join(home, ".config")
 		}
-		if folder == "" {
+		if dir == "" {
 			return nil, fs.ErrNotExist
 		}
-		path = filepath.Join(folder, "vegadb", "client.toml")
+		path = filepath.Join(dir, "vegadb", "client.toml")
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // Connection settings come from the selected context, unless an environment variable or a flag
 // overrides them. An invalid settings file is a usage error, while a missing one is an error only
 // if a context was requested.
-func TestContext_HasTheSettingsOfOneCluster(t *testing.T) {
+func TestContext_SuppliesConnectionSettings(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := selfSigned(t, dir)
 	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })

@@ -77,7 +77,7 @@ func checkDictionaryFile(path string, force bool) error {
 	case err == nil && !info.Mode().IsRegular():
 		return usagef("%s is not a regular file", path)
 	case err == nil && !force:
-		return refused(path+" already exists", "choose another name, or overwrite the file with --force")
+		return rejected(path+" already exists", "choose another name, or overwrite the file with --force")
 	}
 	return err
 }
@@ -168,7 +168,7 @@ func (a *app) finishDictionary(r *dictionary.Report, file string, force bool) er
 	switch {
 	case file == "":
 	case r.Dictionary == nil:
-		err = refused(file+" was not written, because a dictionary would not help", "")
+		err = rejected(file+" was not written, because a dictionary would not help", "")
 	default:
 		// Check again, because reading the data may have taken minutes.
 		err = checkDictionaryFile(file, force)

@@ -25,7 +25,7 @@ func commands() []*cobra.Command {
 	return root.Commands()
 }
 
-func TestHelp_IsAsReviewed(t *testing.T) {
+func TestHelp_MatchesTheGoldenFile(t *testing.T) {
 	var all strings.Builder
 	for _, args := range append([][]string{{}}, names()...) {
 		r := world{}.run(t, append(args, "--help")...)
@@ -92,7 +92,7 @@ func TestDocs_EveryCommandHasExamples(t *testing.T) {
 	}
 }
 
-func TestManual_KnowsEveryCommandAndExitCode(t *testing.T) {
+func TestManual_ListsEveryCommandAndExitCode(t *testing.T) {
 	text, err := os.ReadFile(manual)
 	if err != nil {
 		t.Fatal(err)

@@ -132,14 +132,14 @@ func (t *rawTerminal) GetKey() (key string, err error) {
 		key += string(r)
 		isParameter := strings.HasPrefix(key, "\x1b[") && r >= '0' && r <= '?'
 		if key != "\x1b" && key != "\x1b[" && key != "\x1bO" && !isParameter {
-			return usualKey(key), nil
+			return normalizeKey(key), nil
 		}
 	}
 }
 
 // normalizeKey maps the various escape sequences that terminals send for a key to the one that the
 // library recognizes.
-func usualKey(key string) string {
+func normalizeKey(key string) string {
 	switch key {
 	case "\x1b[1~", "\x1b[7~":
 		return string(keys.Home)

@@ -52,7 +52,7 @@ func checkFailed(text, hint string) error {
 
 // rejected returns the error for a command that stopped without changing anything in order to
 // prevent a mistake.
-func refused(text, hint string) error {
+func rejected(text, hint string) error {
 	return &explanation{Exit: exitCondition, Status: "REFUSED", Message: text, Hint: hint}
 }
 
@@ -95,7 +95,7 @@ func requiresTLS(message string) bool { return strings.Contains(message, network
 
 // temporarilyRejected reports whether a node was reached but could not serve the request at the
 // moment. In that case, the cluster is running and it is safe to retry.
-func answered(err error) bool {
+func temporarilyRejected(err error) bool {
 	failed, ok := errors.AsType[*client.Error](err)
 	return ok && failed.Is(client.ErrUnavailable) && failed.Message != "" &&
 		!strings.HasPrefix(failed.Message, wire.NotConnectedText)
@@ -104,7 +104,7 @@ func answered(err error) bool {
 // statusCode returns the exit code for an error from the server or the Go client. If err matches
 // several entries in the table, the first one wins.
 func statusCode(err error) int {
-	if answered(err) {
+	if temporarilyRejected(err) {
 		return exitBusy
 	}
 	for _, c := range []struct {
@@ -127,7 +127,7 @@ func statusCode(err error) int {
 		{client.ErrNoSpace, exitBusy},
 		{client.ErrNoReplicas, exitBusy},
 		{context.DeadlineExceeded, exitBusy},
-		{backup.ErrDamaged, exitCheck},
+		{backup.ErrCorrupt, exitCheck},
 	} {
 		if errors.Is(err, c.target) {
 			return c.code
@@ -275,7 +275,7 @@ func hint(err error, code int) string {
 
 // deniedOperation matches the name of the native operation in a permission error. report replaces
 // it with the name of the command, which is what the user typed.
-var refusedOperation = regexp.MustCompile(`(may not run |to run the )'native\.\w+'`)
+var deniedOperation = regexp.MustCompile(`(may not run |to run the )'native\.\w+'`)
 
 // report prints an error to standard error and returns the exit code.
 func (a *app) report(err error) int {
@@ -289,7 +289,7 @@ func (a *app) report(err error) int {
 	}
 	e := a.explain(err)
 	if e.Exit == exitDenied && a.command != "" {
-		e.Message = refusedOperation.ReplaceAllString(e.Message, "$1'"+a.command+"'")
+		e.Message = deniedOperation.ReplaceAllString(e.Message, "$1'"+a.command+"'")
 	}
 	a.broken = e.endsScript || (e.Exit == exitUnreachable && a.client == nil)
 	if a.json {

@@ -26,10 +26,10 @@ type fakeAdminServer struct {
 	conns    map[net.Conn]bool      // guarded by mu
 	status   wire.ClusterStatus     // guarded by mu
 	requests []wire.AdminRequest    // guarded by mu; excludes status requests
-	looks    int                    // guarded by mu; number of status requests
-	look     func(*fakeAdminServer) // guarded by mu; hook run under mu before each status
-	refuse   *wire.Error            // guarded by mu; if set, fails all but status requests
-	unheard  int                    // guarded by mu; replies to drop by disconnecting
+	polls    int                    // guarded by mu; number of status requests
+	onPoll   func(*fakeAdminServer) // guarded by mu; hook run under mu before each status
+	reject   *wire.Error            // guarded by mu; if set, fails all but status requests
+	dropNext int                    // guarded by mu; replies to drop by disconnecting
 	users    wire.AdminUsersReply   // guarded by mu
 	settings map[string]string      // guarded by mu
 }
@@ -136,7 +136,7 @@ func (f *fakeAdminServer) serve(c net.Conn) {
 			f.t.Errorf("fake cluster: %v", err)
 			return
 		}
-		reply, lost := f.answer(&req)
+		reply, lost := f.handle(&req)
 		if lost {
 			return
 		}
@@ -148,7 +148,7 @@ func (f *fakeAdminServer) serve(c net.Conn) {
 
 // handle executes a request and returns the reply frame. If lost is true, the caller must close the
 // connection instead of replying.
-func (f *fakeAdminServer) answer(req *wire.Request) (reply []byte, lost bool) {
+func (f *fakeAdminServer) handle(req *wire.Request) (reply []byte, lost bool) {
 	switch req.Op {
 	case wire.OpTopology:
 		t := wire.Topology{Epoch: 12, ClusterID: "c0ffee", Nodes: []wire.TopologyNode{{ID: nodeA}}, Partitions: []wire.TopologyPartition{{Replicas: []uint16{0}}}}
@@ -160,14 +160,14 @@ func (f *fakeAdminServer) answer(req *wire.Request) (reply []byte, lost bool) {
 		return wire.AppendErrorReply(nil, req.ID, wire.Unsupported, 0, "not in this fake"), false
 	}
 	var admin wire.AdminRequest
-	var refused *wire.Error
+	var rejected *wire.Error
 	var body any
 	err := admin.Decode(req.Body)
 	if err == nil {
 		body, err = f.admin(&admin)
 	}
-	if errors.As(err, &refused) {
-		return wire.AppendErrorReply(nil, req.ID, refused.Status, 0, refused.Text), false
+	if errors.As(err, &rejected) {
+		return wire.AppendErrorReply(nil, req.ID, rejected.Status, 0, rejected.Text), false
 	}
 	text, err := json.Marshal(body)
 	if err != nil {
@@ -175,8 +175,8 @@ func (f *fakeAdminServer) answer(req *wire.Request) (reply []byte, lost bool) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.unheard > 0 {
-		f.unheard--
+	if f.dropNext > 0 {
+		f.dropNext--
 		return nil, true
 	}
 	return wire.AppendReply(nil, req.ID, wire.OK, 0, text), false
@@ -186,16 +186,16 @@ func (f *fakeAdminServer) admin(r *wire.AdminRequest) (any, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if r.Op == wire.AdminStatus {
-		f.looks++
-		if f.look != nil {
-			f.look(f)
+		f.polls++
+		if f.onPoll != nil {
+			f.onPoll(f)
 		}
 		st := f.status
 		return st, nil
 	}
 	f.requests = append(f.requests, *r)
-	if f.refuse != nil {
-		return nil, f.refuse
+	if f.reject != nil {
+		return nil, f.reject
 	}
 	reply := wire.AdminReply{Epoch: f.status.Epoch + 1, Changed: true}
 	switch r.Op {
@@ -247,7 +247,7 @@ func (f *fakeAdminServer) change(edit func(*fakeAdminServer)) {
 }
 
 // received returns the requests received so far, excluding status requests.
-func (f *fakeAdminServer) asked() []wire.AdminRequest {
+func (f *fakeAdminServer) received() []wire.AdminRequest {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]wire.AdminRequest(nil), f.requests...)

@@ -193,11 +193,11 @@ func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redi
 	a.printMissing(r.Missing)
 	switch {
 	case errors.Is(err, follow.ErrMissing):
-		return refused(err.Error()+", so nothing was changed",
+		return rejected(err.Error()+", so nothing was changed",
 			"delete the affected keys, or raise VegaDB's limits and restart follow; to switch without this "+
 				"data, use --force")
 	case errors.Is(err, follow.ErrNoFence):
-		return refused(err.Error(), "stop the applications that write to the old server, then use --force")
+		return rejected(err.Error(), "stop the applications that write to the old server, then use --force")
 	case err != nil:
 		return err
 	}

@@ -85,8 +85,8 @@ func reachOf(past *undo.Past) *wire.ChangeLogStatus {
 	for _, span := range past.Spans {
 		partitions = max(partitions, span.Partition+1)
 	}
-	since, lacking := changelog.Reach(partitions, past.Spans, past.Stalls)
-	return &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
+	since, missing := changelog.Reach(partitions, past.Spans, past.Stalls)
+	return &wire.ChangeLogStatus{SinceMs: since, WithoutBase: missing}
 }
 
 // listHistory implements the history command without a key. It prints how far back the change log

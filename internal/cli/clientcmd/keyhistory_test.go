@@ -190,7 +190,7 @@ func TestHistory_FollowsAKeyThroughSplitsAndAFailover(t *testing.T) {
 
 // Deleting the open change log files creates a gap. The history command must report the gap and
 // reject a time within it, and must hide changes that are older than the history setting.
-func TestHistory_NamesGapsAndHidesWhatIsTooOld(t *testing.T) {
+func TestHistory_ReportsGapsAndHidesExpiredChanges(t *testing.T) {
 	withRecording(t, 1, 1, func(r recording) {
 		r.do("set k first")
 		first := r.moment()
@@ -453,7 +453,7 @@ func TestUndo_NamesItsEventAndFindsAFlushOfAnEmptyDatabase(t *testing.T) {
 	}
 }
 
-func TestUndo_TakesTheTimesOfHistory(t *testing.T) {
+func TestUndo_AcceptsTimesListedByHistory(t *testing.T) {
 	withRecording(t, 1, 2, func(r recording) {
 		for _, write := range []string{"set k 1", "set k 2", "del k"} {
 			r.do(write)
@@ -518,7 +518,7 @@ func TestUndo_OfAKeyTouchesNothingElse(t *testing.T) {
 	})
 }
 
-func TestArchive_KeepsLargeRecordsAndTheirNeighbours(t *testing.T) {
+func TestArchive_KeepsLargeRecordsAndTheirNeighbors(t *testing.T) {
 	withRecording(t, 1, 1, func(r recording) {
 		place := filepath.Join(r.TempDir(), "archive")
 		r.do("cluster settings archive " + place)

@@ -183,16 +183,16 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	err = loader.Load(ctx, in, o, &p)
 	stop()
 	sumErr := a.loadSummary(name, in.Format, &p, a.since(begin))
-	if sure := p.Sure(); err != nil && sure > 0 {
+	if sure := p.Completed(); err != nil && sure > 0 {
 		advice := fmt.Sprintf("to resume, use --skip %d", sure)
 		switch {
 		case errors.Is(err, rdb.ErrAppendOnly):
 			advice = "the loaded keys are missing their later writes: delete them"
-		case errors.Is(err, rdb.ErrDamaged), errors.Is(err, rdb.ErrNoChecksum):
+		case errors.Is(err, rdb.ErrCorrupt), errors.Is(err, rdb.ErrNoChecksum):
 			advice = "any of the loaded keys or values may be wrong: delete them and load an intact copy of the file"
 		case errors.As(err, new(rdb.UnsupportedError)): // --skip cannot get past such a record
 			advice = "only the keys before this record were loaded"
-		case errors.Is(err, rdb.ErrCutOff):
+		case errors.Is(err, rdb.ErrTruncated):
 			advice = "only part of the data was loaded: load a complete copy of the file"
 		}
 		return &loader.PartialError{Err: err, Advice: advice}

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-func TestLoad_InterruptedLoadTellsHowToContinue(t *testing.T) {
+func TestLoad_InterruptedLoadExplainsHowToResume(t *testing.T) {
 	var out strings.Builder
 	a := &app{session: &session{Env: &Env{Err: &out}}}
 	if code := a.report(&loader.PartialError{Err: context.Canceled, Advice: "go on"}); code != exitInterrupted || out.String() != "interrupted; go on\n" {

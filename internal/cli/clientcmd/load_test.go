@@ -45,7 +45,7 @@ func gzipped(t *testing.T, content string) string {
 
 func jsonLine(key, value string) string { return fmt.Sprintf(`{"key":%q,"value":%q}`+"\n", key, value) }
 
-func TestLoad_JudgesAFileByItsContentAndAccountsForEveryByte(t *testing.T) {
+func TestLoad_DetectsTheFormatByContentAndRejectsTrailingData(t *testing.T) {
 	w := serve(t)
 	dir := t.TempDir()
 	for _, c := range []struct {
@@ -67,7 +67,7 @@ func TestLoad_JudgesAFileByItsContentAndAccountsForEveryByte(t *testing.T) {
 	}
 }
 
-func TestAppendOnlyFiles_AreRefusedBeforeTheFirstKey(t *testing.T) {
+func TestAppendOnlyFiles_AreRejectedBeforeAnyKeyIsLoaded(t *testing.T) {
 	const advice = "BGSAVE, or use vega-client follow"
 	w := serve(t)
 	dir := t.TempDir()
@@ -91,31 +91,31 @@ func TestAppendOnlyFiles_AreRefusedBeforeTheFirstKey(t *testing.T) {
 	for _, file := range files {
 		w.run(t, "load", file).want(t, exitError, "", "~"+advice)
 		w.run(t, "load", file, "--format", "rdb").want(t, exitError, "", "~"+advice)
-		refusesImport(t, file, advice)
+		wantImportError(t, file, advice)
 	}
 	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
 }
 
-func TestDumpAndLoad_RefuseCSVAndTSV(t *testing.T) {
-	const refusal = "~CSV and TSV are not supported: use JSONL"
+func TestDumpAndLoad_RejectCSVAndTSV(t *testing.T) {
+	const wantErr = "~CSV and TSV are not supported: use JSONL"
 	w := serve(t)
 	for _, format := range []string{"csv", "tsv"} {
 		file := fileWith(t, t.TempDir(), "users."+format, "key,value\n")
-		w.run(t, "load", file).want(t, exitError, "", refusal)
-		w.run(t, "load", "-", "--format", format).want(t, exitUsage, "", refusal)
-		w.run(t, "dump", file+".gz").want(t, exitUsage, "", refusal)
+		w.run(t, "load", file).want(t, exitError, "", wantErr)
+		w.run(t, "load", "-", "--format", format).want(t, exitUsage, "", wantErr)
+		w.run(t, "dump", file+".gz").want(t, exitUsage, "", wantErr)
 	}
 	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
 }
 
-func TestImport_RefusesFilesThatItCannotReadWhole(t *testing.T) {
-	refusesImport(t, fileWith(t, t.TempDir(), "dump.rdb", snapshotOfN+"more"), "unknown data")
-	refusesImport(t, "gs://bucket/dump.rdb", "URLs")
+func TestImport_RejectsFilesThatItCannotReadCompletely(t *testing.T) {
+	wantImportError(t, fileWith(t, t.TempDir(), "dump.rdb", snapshotOfN+"more"), "unknown data")
+	wantImportError(t, "gs://bucket/dump.rdb", "URLs")
 }
 
 // wantImportError checks that a server fails to start with --import file, with an error that
 // contains want.
-func refusesImport(t *testing.T, file, want string) {
+func wantImportError(t *testing.T, file, want string) {
 	t.Helper()
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr = "127.0.0.1:0"
@@ -132,7 +132,7 @@ func refusesImport(t *testing.T, file, want string) {
 	}
 }
 
-func TestReport_TakesOnlyAClosedOutputForSuccess(t *testing.T) {
+func TestReport_IgnoresABrokenPipeOnlyForTheOutput(t *testing.T) {
 	for want, err := range map[int]error{
 		exitOK:          &os.PathError{Op: "write", Path: "/dev/stdout", Err: syscall.EPIPE},
 		exitUnreachable: &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE},

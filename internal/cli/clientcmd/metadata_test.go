@@ -63,7 +63,7 @@ func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 	})
 }
 
-func TestBackup_CarriesFunctionLibraries(t *testing.T) {
+func TestBackup_IncludesFunctionLibraries(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		library := func(answer string) string {

@@ -92,7 +92,7 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 	defer context.AfterFunc(ctx, r.abort)()
 	spec, _ := specOf(words)
 	var deadline time.Time
-	if a.hasTimeLimit && !waits(spec) {
+	if a.hasTimeLimit && !isBlocking(spec) {
 		deadline = time.Now().Add(a.timeout)
 	}
 	_ = r.conn.SetDeadline(deadline) // if the connection is closed, Flush fails below
@@ -154,7 +154,7 @@ func (a *app) printReply(ctx context.Context, spec *command.Spec, reply *resp.Va
 
 // isBlocking reports whether spec is a blocking command. Such a command has its own timeout
 // argument.
-func waits(spec *command.Spec) bool {
+func isBlocking(spec *command.Spec) bool {
 	return spec != nil && spec.Flags&command.FlagBlocking != 0
 }
 
@@ -183,7 +183,7 @@ func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
 	}
 	e := &explanation{Exit: exitUnreachable, Status: "UNAVAILABLE", endsScript: true}
 	e.Message = fmt.Sprintf("the connection to %s was lost: %s", r.address, deepest(cause))
-	safeToInterrupt := (waits(spec) || !hasEffects(spec)) && !wasInTransaction
+	safeToInterrupt := (isBlocking(spec) || !hasEffects(spec)) && !wasInTransaction
 	switch {
 	case interrupted && safeToInterrupt:
 		return ctx.Err()

@@ -21,7 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestRedisCommands_AllOfTheTableReachTheServer(t *testing.T) {
+func TestRedisCommands_AreNotShadowedByBuiltInCommands(t *testing.T) {
 	root := (&session{Env: world{}.build(nil, nil, nil)}).tree()
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
@@ -80,7 +80,7 @@ func servesAllData(t *testing.T, w world) {
 	w.run(t, "CLUSTER", "NODES").want(t, exitError, "", "~cluster support disabled")
 }
 
-func TestRestore_IsTheCommandOfRedisWithAKeyAndAValue(t *testing.T) {
+func TestRestore_IsTheRedisCommandIfGivenAKeyAndAValue(t *testing.T) {
 	tree := (&session{Env: world{}.build(nil, nil, nil), shell: true}).tree()
 	for line, want := range map[string]bool{
 		"restore k 0 payload":         true,
@@ -97,7 +97,7 @@ func TestRestore_IsTheCommandOfRedisWithAKeyAndAValue(t *testing.T) {
 	}
 }
 
-func TestRedisFlags_NameServerUserAndDatabase(t *testing.T) {
+func TestRedisFlags_SelectServerUserAndDatabase(t *testing.T) {
 	hash, err := auth.HashIterations("right", 10_000)
 	if err != nil {
 		t.Fatal(err)
@@ -173,7 +173,7 @@ func TestReplies_AreReadableRawOrJSON(t *testing.T) {
 	}
 }
 
-func TestReplies_InterruptStopsALongOneAtATerminal(t *testing.T) {
+func TestReplies_CtrlCStopsALongReplyOnATerminal(t *testing.T) {
 	w := serve(t)
 	w.run(t, "set", "big", strings.Repeat("x", 10*printBytes)).want(t, exitOK, "OK\n", "")
 	w.terminal = true

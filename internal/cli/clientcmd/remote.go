@@ -82,8 +82,8 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 			r.close()
 		}
 	}
-	var spare remote  // fallback connection to a node that is starting
-	var refusal error // error from a node that is out of service
+	var fallback remote // fallback connection to a node that is starting
+	var rejection error // error from a node that is out of service
 	for started, failed := 0, 0; failed < len(o.Addresses); {
 		if started < len(o.Addresses) {
 			go try(o.Addresses[started])
@@ -91,34 +91,34 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 		}
 		select {
 		case a := <-attempts:
-			reply, refused := errors.AsType[resp.ServerError](a.err)
+			reply, isReply := errors.AsType[resp.ServerError](a.err)
 			switch {
 			case a.err == nil:
-				spare.close()
+				fallback.close()
 				if !a.starting {
 					return a.remote, nil
 				}
-				spare = a.remote
-			case !refused || requiresTLS(string(reply)):
+				fallback = a.remote
+			case !isReply || requiresTLS(string(reply)):
 				err = a.err
 			case isOutOfService(reply):
-				refusal = s.replyError(string(reply), nil)
+				rejection = s.replyError(string(reply), nil)
 			default: // the other nodes would reject the connection too
-				spare.close()
+				fallback.close()
 				return remote{}, s.replyError(string(reply), nil)
 			}
 			failed++
 		case <-time.After(nextAddressAfter):
 		case <-ctx.Done():
-			spare.close()
+			fallback.close()
 			return remote{}, ctx.Err()
 		}
 	}
 	switch {
-	case spare.conn != nil:
-		return spare, nil
-	case refusal != nil:
-		return remote{}, refusal
+	case fallback.conn != nil:
+		return fallback, nil
+	case rejection != nil:
+		return remote{}, rejection
 	}
 	return remote{}, &client.Error{Op: "CONNECT", Status: client.Status(wire.Unavailable), Cause: err}
 }

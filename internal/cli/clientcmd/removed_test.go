@@ -14,7 +14,7 @@ import (
 
 // A node that has been removed from its cluster must reject requests with an error that explains
 // why, even after a restart. A client that has other addresses must skip it.
-func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
+func TestRemovedNode_ReportsItsRemovalBeforeAndAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 4, func(c *vegadb.Config) { c.Partitions = 1 })
@@ -24,12 +24,12 @@ func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
 		if r := w.run(t, "--addr", member, "cluster", "remove", removed.Addr(), "--wait"); r.code != exitOK {
 			t.Fatalf("cluster remove --wait returned %+v, want exit code 0", r)
 		}
-		refuses := func() {
+		wantRejection := func() {
 			t.Helper()
 			suite.Eventually(t, "the node learns of its removal", func() bool { return strings.Contains(removed.State().Reason, "removed") })
 			w.run(t, "--addr", removed.Addr(), "get", "k").want(t, exitBusy, "", "~CLUSTERDOWN this node was removed")
 		}
-		refuses()
+		wantRejection()
 
 		err := cluster.Stop(t.Context(), 3)
 		if err == nil {
@@ -38,7 +38,7 @@ func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		refuses()
+		wantRejection()
 		w.run(t, "--addr", removed.Addr(), "cluster", "pause").want(t, exitBusy, "", "~connect to another node")
 		w.run(t, "--addr", removed.Addr()+","+member, "set", "k", "v").want(t, exitOK, "OK\n", "")
 		// Built-in commands use the Go client, which must skip the removed node too.

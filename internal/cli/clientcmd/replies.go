@@ -193,15 +193,15 @@ func appendJSON(dst []byte, v *resp.Value) []byte {
 		// The values inf and nan are not valid JSON numbers, and are encoded as strings below.
 		return append(dst, text...)
 	case v.Err() != nil:
-		return appendMarshalled(dst, map[string]string{"error": string(text)})
+		return appendMarshaled(dst, map[string]string{"error": string(text)})
 	case v.Kind == '%':
 		return append(appendJSONElements(append(dst, '{'), v), '}')
 	case v.Kind == '*', v.Kind == '~', v.Kind == '>':
 		return append(appendJSONElements(append(dst, '['), v), ']')
 	case !utf8.Valid(text):
-		return appendMarshalled(dst, map[string][]byte{"base64": text})
+		return appendMarshaled(dst, map[string][]byte{"base64": text})
 	}
-	return appendMarshalled(dst, string(text))
+	return appendMarshaled(dst, string(text))
 }
 
 func appendJSONElements(dst []byte, v *resp.Value) []byte {
@@ -217,15 +217,15 @@ func appendJSONElements(dst []byte, v *resp.Value) []byte {
 		if v.Kind != '%' {
 			dst = appendJSON(dst, e)
 		} else if name := appendRaw(nil, e, " "); utf8.Valid(name) {
-			dst = appendMarshalled(dst, string(name))
+			dst = appendMarshaled(dst, string(name))
 		} else {
-			dst = appendMarshalled(dst, resp.Quote(name))
+			dst = appendMarshaled(dst, resp.Quote(name))
 		}
 	}
 	return dst
 }
 
-func appendMarshalled(dst []byte, v any) []byte {
+func appendMarshaled(dst []byte, v any) []byte {
 	out := bytes.NewBuffer(dst)
 	writeJSON(out, v)
 	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))

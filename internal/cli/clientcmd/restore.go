@@ -92,7 +92,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		return err
 	}
 	if err := b.Readable(); err != nil {
-		return refused(err.Error(), "nothing was written")
+		return rejected(err.Error(), "nothing was written")
 	}
 	subject := fmt.Sprintf("restore a backup of cluster %.8s", b.ClusterID)
 	_, err = loader.Announce(ctx, db, subject, b.NextVersionOffset(a.Now()))
@@ -102,13 +102,13 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		return fmt.Errorf("raise the key versions: %w", err)
 	}
 	if err := b.RestoreFunctions(ctx, db, r.overwrite); errors.Is(err, backup.ErrLibraryExists) {
-		return refused(err.Error(), "use --overwrite to replace libraries with the same name")
+		return rejected(err.Error(), "use --overwrite to replace libraries with the same name")
 	} else if err != nil {
 		return err
 	}
 	// Do this before writing any entries, so that the notice appears even if the restore is
 	// interrupted.
-	a.tellUsers(ctx)
+	a.reportUsers(ctx)
 	next, stop := iter.Pull2(b.All(ctx))
 	defer stop()
 	var p loader.Progress
@@ -166,8 +166,8 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 	if err != nil {
 		return err
 	}
-	if err := b.Fits(topology.ClusterID); err != nil && !r.otherCluster {
-		return refused(err.Error(), "to restore anyway, use --into-other-cluster")
+	if err := b.CheckCluster(topology.ClusterID); err != nil && !r.otherCluster {
+		return rejected(err.Error(), "to restore anyway, use --into-other-cluster")
 	}
 	if r.overwrite {
 		return nil
@@ -180,7 +180,7 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 		if err != nil {
 			return err
 		}
-		return refused(fmt.Sprintf("the cluster is not empty: it holds %s", countOf(max(n, 1), "entry")),
+		return rejected(fmt.Sprintf("the cluster is not empty: it holds %s", countOf(max(n, 1), "entry")),
 			"use --overwrite to restore anyway and replace entries with the same key")
 	}
 	return nil
@@ -212,7 +212,7 @@ func (r *backupReader) Read(rec *loader.Record) error {
 	switch {
 	case !ok:
 		return io.EOF
-	case errors.Is(err, backup.ErrDamaged):
+	case errors.Is(err, backup.ErrCorrupt):
 		// The file passed verification earlier, so it must have changed since.
 		return checkFailed(err.Error(), backupHint)
 	case err != nil:

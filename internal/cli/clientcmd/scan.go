@@ -157,10 +157,10 @@ func (w *entryWriter) writeEscaped(e *client.Entry) error {
 }
 
 // shorten truncates s to maxLen characters, including a trailing ellipsis.
-func shorten(s string, most int) string {
+func shorten(s string, maxLen int) string {
 	runes := []rune(s)
-	if len(runes) <= most {
+	if len(runes) <= maxLen {
 		return s
 	}
-	return string(runes[:most-1]) + "…"
+	return string(runes[:maxLen-1]) + "…"
 }

@@ -120,7 +120,7 @@ func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
 
 // Users are not copied with the data, so restore, promote and --import must report which users
 // apply, and warn if the data is now accessible without a password.
-func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
+func TestRestoreAndPromote_ReportWhichUsersApply(t *testing.T) {
 	for password, want := range map[string]string{
 		"":  "~apply: default (no password)\nwarning: clients can use this data without a password",
 		"p": "~Users are not copied. This cluster's own users apply: default\n",

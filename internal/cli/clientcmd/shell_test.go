@@ -63,7 +63,7 @@ func TestShell_RunsLinesUntilQuit(t *testing.T) {
 	}
 }
 
-func TestShell_EndsAtCtrlDAndReportsAnUnreachableServer(t *testing.T) {
+func TestShell_ExitsOnCtrlDAndReportsAnUnreachableServer(t *testing.T) {
 	w := serve(t)
 	w.terminal = true
 	w.editor = &fakeEditor{}
@@ -83,7 +83,7 @@ func TestShell_EachLineMaySetItsTimeout(t *testing.T) {
 
 // After losing its connection, the shell must reconnect and select the same database. If the loss
 // happens inside MULTI, it must report that the transaction was discarded.
-func TestShell_KeepsItsStateOverALostConnection(t *testing.T) {
+func TestShell_KeepsItsStateAcrossALostConnection(t *testing.T) {
 	w := serve(t)
 	var disconnect func()
 	w.env["VEGA_ADDR"], disconnect = relayWithout(t, w.env["VEGA_ADDR"], "unanswered")
@@ -100,7 +100,7 @@ func TestShell_KeepsItsStateOverALostConnection(t *testing.T) {
 	}
 }
 
-func TestHints_ShowTheArgumentsThatAreLeft(t *testing.T) {
+func TestHints_ShowTheRemainingArguments(t *testing.T) {
 	s := &session{Env: world{}.build(nil, nil, nil)}
 	for line, want := range map[string]string{
 		"hset":                      " key field value [field value ...]",
@@ -149,7 +149,7 @@ func relayWithout(t *testing.T, server, word string) (address string, disconnect
 	return l.Addr().String(), func() { newest.Load().(net.Conn).Close() }
 }
 
-func TestShell_QuitMayBeInCapitals(t *testing.T) {
+func TestShell_QuitIsCaseInsensitive(t *testing.T) {
 	w := serve(t)
 	w.stdin = "QUIT\nget missing\n"
 	w.run(t).want(t, exitOK, "", "")

@@ -60,7 +60,7 @@ func preciseTime(t time.Time) string {
 
 // followCluster replicates the source cluster to the standby until the standby is promoted.
 func (a *app) followCluster(ctx context.Context, source, target *client.Client, replace bool) error {
-	a.tellUsers(ctx)
+	a.reportUsers(ctx)
 	line := a.statusLine()
 	f := &standby.Follower{Source: source, Target: target, Replace: replace, Tell: line.notef}
 	stop := timeutil.Every(time.Second, func() { a.showStandby(line, f.Status()) })
@@ -69,12 +69,12 @@ func (a *app) followCluster(ctx context.Context, source, target *client.Client, 
 	line.wipe()
 	switch {
 	case errors.Is(err, standby.ErrNotEmpty):
-		return refused(err.Error(), "use --replace to delete the existing data")
+		return rejected(err.Error(), "use --replace to delete the existing data")
 	case errors.Is(err, standby.ErrWasPromoted):
-		return refused(err.Error(), "stop this follower, or use --replace to delete the data and make the "+
+		return rejected(err.Error(), "stop this follower, or use --replace to delete the data and make the "+
 			"cluster a standby again")
 	case errors.Is(err, standby.ErrNeedsCopy):
-		return refused(err.Error(), "the standby keeps its data; use --replace to delete it and start a new copy")
+		return rejected(err.Error(), "the standby keeps its data; use --replace to delete it and start a new copy")
 	case err == nil:
 		line.notef("the standby was promoted")
 	}
@@ -106,7 +106,7 @@ func (a *app) switchClusters(ctx context.Context, source, target *client.Client,
 	if err != nil {
 		return err
 	}
-	defer a.tellUsers(ctx)
+	defer a.reportUsers(ctx)
 	if a.json {
 		return a.printJSON(map[string]float64{"paused_seconds": paused.Seconds()})
 	}
@@ -141,11 +141,11 @@ func (a *app) promote(ctx context.Context, force bool) error {
 	p, err := standby.Promote(ctx, db, force)
 	switch {
 	case errors.Is(err, standby.ErrIncomplete):
-		return refused(err.Error(), "use --force to promote it with only the keys copied so far")
+		return rejected(err.Error(), "use --force to promote it with only the keys copied so far")
 	case err != nil:
 		return err
 	}
-	defer a.tellUsers(ctx)
+	defer a.reportUsers(ctx)
 	text := "The cluster now accepts writes.\n"
 	if !p.Complete.IsZero() {
 		text += fmt.Sprintf("It has every write that its source acknowledged before %s, and possibly "+

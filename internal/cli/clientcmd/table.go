@@ -11,7 +11,7 @@ type column struct {
 	left bool // left-aligned, for text; numbers are right-aligned
 	// minWidth is the width to which the column's cells may be truncated if the table is too wide.
 	// Zero means that they are never truncated.
-	least int
+	minWidth int
 }
 
 // cell is the text of one table cell, with its color. The color is kept separate so that escape
@@ -88,7 +88,7 @@ func fit(columns []column, widths []int, width int) {
 	for ; total > width; total-- {
 		widest := -1
 		for i := range columns {
-			canShrink := columns[i].least > 0 && widths[i] > columns[i].least
+			canShrink := columns[i].minWidth > 0 && widths[i] > columns[i].minWidth
 			if canShrink && (widest < 0 || widths[i] > widths[widest]) {
 				widest = i
 			}
@@ -103,6 +103,6 @@ func fit(columns []column, widths []int, width int) {
 func leftAligned(head string) column { return column{head: head, left: true} }
 
 // flexible returns a text column that may be truncated to minWidth characters on a narrow terminal.
-func flexible(head string, least int) column {
-	return column{head: head, left: true, least: least}
+func flexible(head string, minWidth int) column {
+	return column{head: head, left: true, minWidth: minWidth}
 }

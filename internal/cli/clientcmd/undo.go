@@ -254,7 +254,7 @@ func (a *app) retain(
 	ctx context.Context, past *undo.Past, target undo.Target, readOnly bool,
 ) (release func(), err error) {
 	if !past.Allows(target) {
-		return nil, refused("that point in time is older than the history setting allows", status.ChangeLogReach(reachOf(past), a.Now()))
+		return nil, rejected("that point in time is older than the history setting allows", status.ChangeLogReach(reachOf(past), a.Now()))
 	}
 	return past.Retain(ctx, target, readOnly)
 }
@@ -279,7 +279,7 @@ func (a *app) undoTo(
 			return err
 		}
 		if topology.ClusterID != archived.ClusterID {
-			return refused("the archive is from another cluster", "write a backup with --into, then load "+
+			return rejected("the archive is from another cluster", "write a backup with --into, then load "+
 				"it with vega-client restore")
 		}
 	}

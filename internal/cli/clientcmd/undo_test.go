@@ -14,7 +14,7 @@ import (
 
 // The test undoes a FLUSHALL with each kind of selection and mode: a dry run, a prefix, --exact and
 // --into. It then deletes one partition's change log, which undo must report as a gap.
-func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
+func TestUndo_RestoresFlushedKeys(t *testing.T) {
 	dir := t.TempDir()
 	w := serve(t, func(c *vegadb.Config) {
 		c.InMemory = false
@@ -105,7 +105,7 @@ func TestUndo_AtTheMemoryLimit(t *testing.T) {
 	}
 }
 
-func TestUndo_NamesKeptKeysAndLeavesAnAuditLine(t *testing.T) {
+func TestUndo_ListsKeptKeysAndWritesToTheAuditLog(t *testing.T) {
 	dir := t.TempDir()
 	log := filepath.Join(t.TempDir(), "log")
 	file, err := os.Create(log)

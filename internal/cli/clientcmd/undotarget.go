@@ -39,7 +39,7 @@ func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (un
 		switch {
 		case job.before == "last" && e.GapFollows:
 			hint := "the gap may hide a later one: specify an event ID from vega-client history"
-			return undo.Target{}, refused("the change log has a gap after the last known flush or swap", hint)
+			return undo.Target{}, rejected("the change log has a gap after the last known flush or swap", hint)
 		case job.before == "last", job.before == strconv.FormatUint(e.ID, 10):
 			return job.beforeEvent(&e)
 		}
@@ -49,7 +49,7 @@ func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (un
 		missing = "event " + job.before
 	}
 	hint := "see vega-client history; to undo any other kind of mistake, specify a time, such as --to 5m"
-	return undo.Target{}, refused("the change log has no "+missing, hint)
+	return undo.Target{}, rejected("the change log has no "+missing, hint)
 }
 
 // beforeEvent returns the target just before event e. Unless the user chose the databases
@@ -65,7 +65,7 @@ func (j *undoJob) beforeEvent(e *undo.Event) (undo.Target, error) {
 		j.limitedToEvent = true
 	case !slices.Contains(e.Databases, key.Database):
 		text := fmt.Sprintf("event %d (%s) did not change database %d", e.ID, e.Command, key.Database)
-		return undo.Target{}, refused(text, "specify the key's database with --database")
+		return undo.Target{}, rejected(text, "specify the key's database with --database")
 	}
 	return e.Before(), nil
 }
@@ -88,7 +88,7 @@ func (a *app) atTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.T
 	events, err := eventsAt(ctx, past, at)
 	if len(events) > 0 {
 		text := fmt.Sprintf("--to %s selects the state after %s", job.to, events[0].Command)
-		err = refused(text, "to undo that event, use --before instead; for the state after it, add a millisecond")
+		err = rejected(text, "to undo that event, use --before instead; for the state after it, add a millisecond")
 	}
 	return undo.At(at), err
 }
@@ -120,7 +120,7 @@ func (a *app) beforeTime(ctx context.Context, job *undoJob, past *undo.Past) (un
 		return undo.At(at.Add(-time.Millisecond)), err
 	case len(events) > 1:
 		text := fmt.Sprintf("%d events occurred at %s", len(events), job.before)
-		return undo.Target{}, refused(text, "specify an event ID from vega-client history")
+		return undo.Target{}, rejected(text, "specify an event ID from vega-client history")
 	}
 	return job.beforeEvent(&events[0])
 }
@@ -141,15 +141,15 @@ func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Pas
 	}
 	if len(writes) == 0 && history.Omitted > 0 {
 		text := fmt.Sprintf("none of the latest %d entries in the key's history changed it", revertedChanges)
-		return undo.Target{}, refused(text, "use --before with a time from vega-client history KEY --limit 0")
+		return undo.Target{}, rejected(text, "use --before with a time from vega-client history KEY --limit 0")
 	}
 	if len(writes) == 0 {
 		text := fmt.Sprintf("the change log has no change to %.100q in database %d", key.Name, key.Database)
-		return undo.Target{}, refused(text, history.Notes()[0])
+		return undo.Target{}, rejected(text, history.Notes()[0])
 	}
 	if history.HasGapAfter(writes[0]) {
 		hint := "the gap may hide a later one: use --before with a time from vega-client history KEY"
-		return undo.Target{}, refused("the change log has a gap after the last known change to the key", hint)
+		return undo.Target{}, rejected("the change log has a gap after the last known change to the key", hint)
 	}
 	job.reverted, err = past.Reverted(ctx, key, writes)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestValues_TimesToLiveParse(t *testing.T) {
+func TestValues_TTLsAreParsed(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"90": 90 * time.Second, "90s": 90 * time.Second, "15m": 15 * time.Minute, "1h30m": 90 * time.Minute,
 		"7d": 7 * 24 * time.Hour, "250ms": 250 * time.Millisecond,
@@ -23,7 +23,7 @@ func TestValues_TimesToLiveParse(t *testing.T) {
 	}
 }
 
-func TestValues_SpansReadWell(t *testing.T) {
+func TestValues_DurationsAreFormatted(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		0: "0µs", 1500 * time.Nanosecond: "1µs", 12 * time.Millisecond: "12ms", 1234 * time.Millisecond: "1.2s",
 		90 * time.Second: "1m 30s", time.Hour: "1h", 25*time.Hour + 59*time.Minute: "1d 1h", -time.Second: "-1s",
@@ -34,7 +34,7 @@ func TestValues_SpansReadWell(t *testing.T) {
 	}
 }
 
-func TestValues_ByteSizesReadWell(t *testing.T) {
+func TestValues_ByteSizesAreFormatted(t *testing.T) {
 	for n, want := range map[float64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 250 << 20: "250 MiB"} {
 		if got := byteSize(n); got != want {
 			t.Errorf("byteSize(%v) = %s, want %s", n, got, want)

@@ -31,7 +31,7 @@ func TestWords_LinesAreSplitAsRedisCliDoes(t *testing.T) {
 	}
 }
 
-func TestWords_WhatIsShownQuotedCanBeTypedBack(t *testing.T) {
+func TestWords_QuotedOutputCanBeTypedBack(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		b := rapid.OneOf(rapid.SliceOf(rapid.Byte()), rapid.Map(rapid.String(), func(s string) []byte { return []byte(s) })).Draw(t, "bytes")
 		for _, shown := range []string{resp.Quote(b), resp.OneLine(b)} {
@@ -48,7 +48,7 @@ func TestWords_WhatIsShownQuotedCanBeTypedBack(t *testing.T) {
 	})
 }
 
-func TestWords_BytesAreShownSoThatTheyCannotBeMistaken(t *testing.T) {
+func TestWords_BytesAreDisplayedUnambiguously(t *testing.T) {
 	for in, want := range map[string]string{
 		"hello":        "hello",
 		"größe ☃":      "größe ☃",

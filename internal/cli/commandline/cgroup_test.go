@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestCgroup_GivesItsMemoryLimit(t *testing.T) {
+func TestCgroup_ReportsLowestMemoryLimit(t *testing.T) {
 	for name, c := range map[string]struct {
 		files map[string]string
 		want  int64
@@ -31,7 +31,7 @@ func TestCgroup_GivesItsMemoryLimit(t *testing.T) {
 	}
 }
 
-func TestCgroup_GivesItsSocketBuffers(t *testing.T) {
+func TestCgroup_ReportsSocketBufferUsage(t *testing.T) {
 	files := map[string]string{
 		"/proc/self/cgroup":                   "0::/db.slice\n",
 		"/sys/fs/cgroup/db.slice/memory.stat": "anon 4096\nsock 8192\nvmalloc 0\n",

@@ -20,7 +20,7 @@ import (
 
 // run executes a test program that has the server's settings, and returns its exit code, standard
 // output and standard error. The root command only passes the effective settings to ran.
-func run(args, environ []string, ran func(config.Server) error) (code int, out, complaints string) {
+func run(args, environ []string, ran func(config.Server) error) (code int, out, errOut string) {
 	var stdout, stderr bytes.Buffer
 	p := &Program[config.Server]{
 		Table: config.ServerTable(), Short: "a test", Help: Help{Usage: "USAGE\n", Examples: "EXAMPLES\n", Flags: "  --more n\n"},
@@ -40,13 +40,13 @@ func run(args, environ []string, ran func(config.Server) error) (code int, out, 
 
 func TestProgram_RunsWithTheSettingsInEffect(t *testing.T) {
 	var got config.Server
-	code, _, complaints := run([]string{"--config=f.toml", "--addr=127.0.0.1:7"}, []string{"VEGA_LOG_LEVEL=debug"}, func(c config.Server) error {
+	code, _, errOut := run([]string{"--config=f.toml", "--addr=127.0.0.1:7"}, []string{"VEGA_LOG_LEVEL=debug"}, func(c config.Server) error {
 		got = c
 		return nil
 	})
-	if code != 0 || complaints != "" || got.Partitions != 8 || got.Addr != "127.0.0.1:7" || got.LogLevel != "debug" {
+	if code != 0 || errOut != "" || got.Partitions != 8 || got.Addr != "127.0.0.1:7" || got.LogLevel != "debug" {
 		t.Errorf("run() = %d with stderr %q and settings %+v, want 0, no errors, and the values from the "+
-			"file, flag and environment", code, complaints, got)
+			"file, flag and environment", code, errOut, got)
 	}
 }
 
@@ -63,15 +63,15 @@ func TestProgram_ErrorsAreOneLineAndExitCode1(t *testing.T) {
 		"file":     {[]string{"config", "--config=nowhere"}, nil, "nowhere"},
 		"failure":  {nil, errors.New("two\r\nlines"), "two; lines"},
 	} {
-		code, out, complaints := run(tc.args, nil, func(config.Server) error { return tc.err })
-		if code != 1 || out != "" || strings.Count(complaints, "\n") != 1 || !strings.HasPrefix(complaints, "vega-server: ") || !strings.Contains(complaints, tc.want) {
+		code, out, errOut := run(tc.args, nil, func(config.Server) error { return tc.err })
+		if code != 1 || out != "" || strings.Count(errOut, "\n") != 1 || !strings.HasPrefix(errOut, "vega-server: ") || !strings.Contains(errOut, tc.want) {
 			t.Errorf("%s: run() = %d with stdout %q and stderr %q, want 1 and a one-line error containing %q",
-				name, code, out, complaints, tc.want)
+				name, code, out, errOut, tc.want)
 		}
 	}
 }
 
-func TestHelp_IsMadeOfTheProgramsTextsItsCommandsAndItsSettings(t *testing.T) {
+func TestHelp_ListsUsageCommandsAndSettingsInOrder(t *testing.T) {
 	_, out, _ := run([]string{"--help"}, nil, nil)
 	at := 0
 	for _, want := range []string{
@@ -102,16 +102,16 @@ func TestProgram_PrintsItsConfigAndVersion(t *testing.T) {
 
 // newTestStop returns a Stop with a 3-second timeout, the buffer that it logs to, and its signal
 // channel.
-func stopping() (s *Stop, log *bytes.Buffer, signals chan os.Signal) {
+func newTestStop() (s *Stop, log *bytes.Buffer, signals chan os.Signal) {
 	log = &bytes.Buffer{}
 	signals = make(chan os.Signal)
 	logger := slog.New(slog.NewTextHandler(log, nil))
-	return &Stop{Timeout: 3 * time.Second, Signals: signals, Logger: logger, AtOnce: "AT ONCE", GivenUp: "; GIVEN UP"}, log, signals
+	return &Stop{Timeout: 3 * time.Second, Signals: signals, Logger: logger, SignalNote: "AT ONCE", TimeoutNote: "; GIVEN UP"}, log, signals
 }
 
-func TestProgram_StoppingHasTheTimeItIsGiven(t *testing.T) {
+func TestProgram_StopAllowsTheFullTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, log, _ := stopping()
+		s, log, _ := newTestStop()
 		err := s.Run("a reason", func(ctx context.Context) error {
 			<-ctx.Done()
 			return nil
@@ -127,7 +127,7 @@ func TestProgram_StoppingHasTheTimeItIsGiven(t *testing.T) {
 
 func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _, signals := stopping()
+		s, _, signals := newTestStop()
 		never := make(chan struct{})
 		defer close(never)
 		hang := func(context.Context) error { <-never; return nil }
@@ -139,7 +139,7 @@ func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 		go func() { ended <- s.Run("", hang) }()
 		synctest.Wait()
 		signals <- syscall.SIGTERM // a duplicate of the first signal
-		time.Sleep(SameStop)
+		time.Sleep(DuplicateSignalWindow)
 		signals <- syscall.SIGHUP // does not count as a second signal
 		synctest.Wait()
 		select {
@@ -155,7 +155,7 @@ func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 }
 
 func TestProgram_ReloadIsLogged(t *testing.T) {
-	_, log, _ := stopping()
+	_, log, _ := newTestStop()
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	Reload(logger, func() error { return nil })
 	Reload(logger, func() error { return errors.New("line 3:\nnonsense") })

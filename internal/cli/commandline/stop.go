@@ -21,7 +21,7 @@ const closeAllowance = 5 * time.Second
 // DuplicateSignalWindow is the period after the first shutdown signal during which further signals
 // are ignored as duplicates. Some supervisors, terminals and tools, such as timeout(1), deliver a
 // signal twice.
-const SameStop = time.Second
+const DuplicateSignalWindow = time.Second
 
 // Stop carries out the graceful shutdown of a server or router.
 type Stop struct {
@@ -31,7 +31,7 @@ type Stop struct {
 	// SignalNote and TimeoutNote are appended to the error when the shutdown is cut short by a
 	// second signal or by the timeout, respectively. They explain the consequences for data and
 	// clients. TimeoutNote must include its own leading separator.
-	AtOnce, GivenUp string
+	SignalNote, TimeoutNote string
 }
 
 // Run logs why as the reason for the shutdown, calls close, and waits for it to return. If a second
@@ -55,11 +55,11 @@ func (s *Stop) Run(why string, close func(context.Context) error) error {
 			s.Logger.Info("stopped")
 			return nil
 		case sig := <-s.Signals:
-			if sig != syscall.SIGHUP && time.Since(began) >= SameStop {
-				return errors.New("exiting immediately after a second signal; " + s.AtOnce)
+			if sig != syscall.SIGHUP && time.Since(began) >= DuplicateSignalWindow {
+				return errors.New("exiting immediately after a second signal; " + s.SignalNote)
 			}
 		case <-deadline:
-			return fmt.Errorf("shutdown did not finish within %s; exiting anyway%s", limit, s.GivenUp)
+			return fmt.Errorf("shutdown did not finish within %s; exiting anyway%s", limit, s.TimeoutNote)
 		}
 	}
 }

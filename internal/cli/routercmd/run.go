@@ -31,7 +31,7 @@ func run(env *Env, s config.Router) error {
 	commandline.NotifyReady(env.Environ, logger, "running")
 	stop := commandline.Stop{
 		Timeout: s.Front.ShutdownTimeout, Signals: env.Signals, Logger: logger,
-		AtOnce: "clients with requests in flight will not learn their outcome",
+		SignalNote: "clients with requests in flight will not learn their outcome",
 	}
 	for sig := range env.Signals {
 		if sig != syscall.SIGHUP {

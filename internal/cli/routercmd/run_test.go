@@ -80,7 +80,7 @@ func (w *world) start() <-chan int {
 	return done
 }
 
-func TestSignals_EndTheRouterInAnOrderlyWay(t *testing.T) {
+func TestSignals_ShutDownTheRouterGracefully(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld("--cluster=10.0.0.1:8342,10.0.0.2:8342")
@@ -99,7 +99,7 @@ func TestSignals_EndTheRouterInAnOrderlyWay(t *testing.T) {
 	}
 }
 
-func TestSIGHUP_ReloadsAndNeverEndsTheRouter(t *testing.T) {
+func TestSIGHUP_ReloadsWithoutStoppingTheRouter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--cluster=a:1", "--log-format=json")
 		done := w.start()
@@ -129,7 +129,7 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 		w.signals <- syscall.SIGTERM
 		synctest.Wait()
 		w.signals <- syscall.SIGTERM // a duplicate of the first signal
-		time.Sleep(commandline.SameStop)
+		time.Sleep(commandline.DuplicateSignalWindow)
 		w.signals <- syscall.SIGHUP // does not count as a second signal
 		synctest.Wait()
 		select {
@@ -145,7 +145,7 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 	})
 }
 
-func TestStop_RouterThatDoesNotStopIsGivenUp(t *testing.T) {
+func TestStop_TimesOutIfTheRouterHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--cluster=a:1", "--shutdown-timeout=3s")
 		never := make(chan struct{})
@@ -217,7 +217,7 @@ func TestHelp_ShowsEverySettingAndExamples(t *testing.T) {
 	}
 }
 
-func TestConfig_PrintsWhatWouldBeInEffect(t *testing.T) {
+func TestConfig_PrintsEffectiveSettings(t *testing.T) {
 	w := newWorld("config", "--cluster=a:1", "--request-timeout=2s")
 	w.Environ = []string{"VEGA_ROUTER_LOG_LEVEL=debug"}
 	if code := Run(&w.Env); code != 0 {
@@ -235,7 +235,7 @@ func TestConfig_PrintsWhatWouldBeInEffect(t *testing.T) {
 	}
 }
 
-func TestPackagedSettings_AreRight(t *testing.T) {
+func TestPackagedSettings_AreValid(t *testing.T) {
 	path := filepath.Join("..", "..", "..", "packaging", "vega-router.toml")
 	w := newWorld("config", "--config", path)
 	w.ReadFile = os.ReadFile

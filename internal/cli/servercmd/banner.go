@@ -42,13 +42,13 @@ func writeBanner(w io.Writer, c config.Server, node Node) {
 		fmt.Fprintf(w, "  promise  none: all data is lost when the server exits (in-memory)\n")
 	} else {
 		fmt.Fprintf(w, "  files    %s\n", c.DataDir)
-		fmt.Fprintf(w, "  promise  %s (fsync %s)\n", promise(c.Fsync), c.Fsync)
+		fmt.Fprintf(w, "  promise  %s (fsync %s)\n", durabilityGuarantee(c.Fsync), c.Fsync)
 	}
 }
 
 // durabilityGuarantee describes, for the banner, how durable writes are under the given fsync
 // policy.
-func promise(fsync string) string {
+func durabilityGuarantee(fsync string) string {
 	switch fsync {
 	case config.FsyncAlways:
 		return "writes are on disk before they are acknowledged"

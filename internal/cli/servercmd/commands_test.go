@@ -69,7 +69,7 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	}
 }
 
-func TestConfig_PrintsAFileThatGivesTheSameSettings(t *testing.T) {
+func TestConfig_OutputRoundTrips(t *testing.T) {
 	w := newWorld("config", "--config=f", "--fsync=never")
 	w.files["f"] = "partitions = 8\n"
 	w.Environ = []string{"VEGA_MEMORY_LIMIT=1GiB"}

@@ -40,16 +40,16 @@ func TestCheckAndRepair_AcceptAHealthyDirectory(t *testing.T) {
 	}
 }
 
-func TestCheckAndRepair_SayWhatIsDamagedAndChangeNothing(t *testing.T) {
+func TestCheckAndRepair_ReportCorruptionWithoutChangingFiles(t *testing.T) {
 	for _, args := range [][]string{{"check", "d"}, {"repair", "d"}, {"check", "--json", "d"}} {
 		w := newWorld(args...)
 		newDataDir(t, w.FS)
-		damaged := []byte("vega-directory 1\nnode of somebody else\n")
+		corrupt := []byte("vega-directory 1\nnode of somebody else\n")
 		f, err := w.FS.Create("d/VEGA")
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.Write(damaged)
+		f.Write(corrupt)
 		f.Close()
 		if code := Run(&w.Env); code != 1 {
 			t.Errorf("Run(%v) = %d, want 1", args, code)
@@ -69,13 +69,13 @@ func TestCheckAndRepair_SayWhatIsDamagedAndChangeNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		after, _ := io.ReadAll(f)
-		if !bytes.Equal(after, damaged) {
+		if !bytes.Equal(after, corrupt) {
 			t.Errorf("Run(%v) modified the corrupt file, want it unchanged", args)
 		}
 	}
 }
 
-func TestCheckAndRepair_NeedADirectoryThatNobodyUses(t *testing.T) {
+func TestCheckAndRepair_RequireOneUnlockedDirectory(t *testing.T) {
 	for _, command := range []string{"check", "repair"} {
 		for name, tc := range map[string]struct {
 			args []string
@@ -107,7 +107,7 @@ func TestCheckAndRepair_NeedADirectoryThatNobodyUses(t *testing.T) {
 	}
 }
 
-func TestCheckAndRepair_FindTheDataBesideRedisFilesAndKnowItsFiles(t *testing.T) {
+func TestCheckAndRepair_FindSubdirectoryAndRecognizeAllFiles(t *testing.T) {
 	for _, command := range []string{"check", "repair"} {
 		w := newWorld(command, "volume")
 		d, err := datadir.Open(w.FS, "volume/vega-data", datadir.Want{Partitions: 4, Rand: rand.Reader, Now: time.Now})

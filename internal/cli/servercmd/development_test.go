@@ -17,7 +17,7 @@ import (
 // at commit 7ffee22a. Their formats are labeled version 1, just like the released formats. Every
 // command must recognize them as development formats, rather than report corruption, and must leave
 // them unmodified.
-func TestDevelopmentFormats_AreRefusedAndLeftUntouched(t *testing.T) {
+func TestDevelopmentFormats_AreRejectedAndLeftUntouched(t *testing.T) {
 	original, err := zip.OpenReader("testdata/7ffee22a.zip")
 	if err != nil {
 		t.Fatal(err)

@@ -25,7 +25,7 @@ func withVariables(variables, args string) *world {
 // Each variable is tested three times. On its own, it must prevent startup with an error that
 // suggests the remedy and does not leak the password. With the remedy applied, the server must
 // start silently. With VEGA_IMAGE_IGNORE, it must start with a warning.
-func TestOtherImages_VariableStopsTheStartUntilItIsInEffectOrIgnored(t *testing.T) {
+func TestOtherImages_VariableBlocksStartupUnlessInEffectOrIgnored(t *testing.T) {
 	const tls = "--tls-cert|c|--tls-key|k"
 	for _, c := range []struct{ variable, args, remedy string }{
 		{"REDIS_PASSWORD=hunter2", "", "--requirepass|hunter2"},
@@ -74,7 +74,7 @@ func TestOtherImages_VariableStopsTheStartUntilItIsInEffectOrIgnored(t *testing.
 	}
 }
 
-func TestOtherImages_HarmlessVariablesDoNotStopTheStart(t *testing.T) {
+func TestOtherImages_HarmlessVariablesDoNotBlockStartup(t *testing.T) {
 	for variables, args := range map[string]string{
 		"REDIS_PASSWORD=|REDIS_ARGS= |REDIS_DISABLE_COMMANDS=|REDIS_PASSWORD_FILE=/empty":            "",
 		"REDIS_PORT=tcp://10.0.0.1:6379|REDIS_MASTER_SERVICE_HOST=10.0.0.1|REDIS_TLS_PORT=tcp://a:1": "",

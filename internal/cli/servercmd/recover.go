@@ -97,7 +97,7 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, paths node.LastCopyPaths) {
 		if source.Path == c.MetaFrom {
 			fmt.Fprintln(w, "  supplies the users, settings and functions")
 		}
-		for _, damage := range source.Damage {
+		for _, damage := range source.Corruption {
 			fmt.Fprintf(w, "  CORRUPT: %v\n", damage)
 		}
 	}

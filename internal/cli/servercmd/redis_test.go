@@ -33,7 +33,7 @@ func (w *world) launch() int {
 	return Run(&w.Env)
 }
 
-func TestRedisCommandLine_ChangesOnlyWhatItNames(t *testing.T) {
+func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 	for args, want := range map[string]string{
 		"--save|60|1|--loglevel|warning":                                  "log-level=warn",
 		"--save 60 1|--LogLevel WARNING|--hz=15":                          "log-level=warn",
@@ -81,7 +81,7 @@ func TestRedisCommandLine_ChangesOnlyWhatItNames(t *testing.T) {
 	}
 }
 
-func TestRedisCommandLine_RefusesWhatItCannotHonour(t *testing.T) {
+func TestRedisCommandLine_RejectsUnsupportedArguments(t *testing.T) {
 	for args, want := range map[string]string{
 		"--replicaof|db|6379":                             "--replicaof: nodes replicate with Raft",
 		"--cluster-enabled yes":                           "docs/cluster.md",
@@ -153,7 +153,7 @@ func TestProtoMaxBulkLen_IsKeptInAContainerAndLoweredToTheMaximum(t *testing.T) 
 	}
 }
 
-func TestRedisName_BringsItsPortAndItsVersionLine(t *testing.T) {
+func TestRedisName_SelectsRedisPortAndVersionFormat(t *testing.T) {
 	for _, name := range []string{"redis-server", "valkey-server"} {
 		w := newWorld()
 		w.Name = name
@@ -208,7 +208,7 @@ func TestRedisCommandLine_MovesOnlyTheDefaultAdminPortIfItIsTaken(t *testing.T) 
 	}
 }
 
-func TestRedisName_ClosesTheRedisClusterPortButTheFlagPortDoesNot(t *testing.T) {
+func TestRedisName_DisablesRedisClusterPortUnlikePortFlag(t *testing.T) {
 	for name, wantClosed := range map[string]bool{"redis-server": true, "vega-server": false} {
 		w := inImage("--port|7000")
 		w.Name = name
@@ -221,7 +221,7 @@ func TestRedisName_ClosesTheRedisClusterPortButTheFlagPortDoesNot(t *testing.T) 
 	}
 }
 
-func TestRedisFlags_ErrorsDoNotRepeatAPassword(t *testing.T) {
+func TestRedisFlags_ErrorsDoNotLeakPasswords(t *testing.T) {
 	for arg, want := range map[string]string{
 		"--requirepass hunter'2": "--requirepass: a quote is not closed",
 		`--masterauth "hunter2`:  "--masterauth: a quote is not closed",

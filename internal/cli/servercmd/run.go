@@ -24,7 +24,7 @@ type running struct {
 	settings config.Server
 	logger   *slog.Logger
 	node     Node
-	asked    chan struct{} // signaled when a client sends SHUTDOWN
+	shutdown chan struct{} // signaled when a client sends SHUTDOWN
 	early    []os.Signal   // signals that arrived during the launch
 }
 
@@ -34,7 +34,7 @@ type running struct {
 func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) error {
 	c := cfg.Server
 	logger, level := commandline.NewLogger(env.Stderr, &c)
-	r := &running{env: env, settings: c, logger: logger, asked: make(chan struct{}, 1)}
+	r := &running{env: env, settings: c, logger: logger, shutdown: make(chan struct{}, 1)}
 	started := time.Now()
 	cfg.Budget = env.newBudget(&c, logger)
 	var heap atomic.Int64
@@ -45,7 +45,7 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	cfg.OnRewrite = rewriter(file, c, from)
 	cfg.Logger = logger
 	cfg.OnFatal = env.fatal
-	cfg.OnShutdown = func() { timeutil.Signal(r.asked) }
+	cfg.OnShutdown = func() { timeutil.Signal(r.shutdown) }
 	// Report readiness to systemd while the node waits for its peers. Otherwise systemctl start
 	// would block, and an operator could not start the nodes one after another.
 	cfg.OnWaitForCluster = func() {
@@ -157,7 +157,7 @@ func (r *running) loop(started time.Time) error {
 			}
 		case <-shown.tick:
 			shown.show(r.node.Progress())
-		case <-r.asked:
+		case <-r.shutdown:
 			return r.stop("a client's SHUTDOWN")
 		case sig := <-r.env.Signals:
 			if sig != syscall.SIGHUP {
@@ -173,8 +173,8 @@ func (r *running) loop(started time.Time) error {
 func (r *running) stop(why string) error {
 	s := commandline.Stop{
 		Timeout: r.settings.ShutdownTimeout, Signals: r.env.Signals, Logger: r.logger,
-		AtOnce:  "writes acknowledged with fsync always are on disk",
-		GivenUp: "; writes acknowledged with fsync always are on disk",
+		SignalNote:  "writes acknowledged with fsync always are on disk",
+		TimeoutNote: "; writes acknowledged with fsync always are on disk",
 	}
 	return s.Run(why, r.node.Close)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-func TestSignals_EndTheServerInAnOrderlyWay(t *testing.T) {
+func TestSignals_ShutDownTheServerGracefully(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		for _, loading := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
@@ -41,7 +41,7 @@ func TestSignals_EndTheServerInAnOrderlyWay(t *testing.T) {
 	}
 }
 
-func TestSignal_EndsAStartThatHasToWait(t *testing.T) {
+func TestSignal_InterruptsABlockedStartup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--join", "127.0.0.1:8344", "--allow-no-auth")
 		seeds := make(chan struct{}) // blocks the launch, like unreachable seed nodes
@@ -66,7 +66,7 @@ func TestSignal_EndsAStartThatHasToWait(t *testing.T) {
 	})
 }
 
-func TestShutdown_ByAClientEndsTheServer(t *testing.T) {
+func TestShutdown_CommandStopsTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.node.loaded <- nil
@@ -92,7 +92,7 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 		w.signals <- syscall.SIGTERM
 		synctest.Wait()
 		w.signals <- syscall.SIGTERM // a duplicate of the first signal
-		time.Sleep(commandline.SameStop)
+		time.Sleep(commandline.DuplicateSignalWindow)
 		w.signals <- syscall.SIGHUP // does not count as a second signal
 		synctest.Wait()
 		select {
@@ -107,7 +107,7 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 	})
 }
 
-func TestStop_NodeThatDoesNotStopIsGivenUp(t *testing.T) {
+func TestStop_TimesOutIfTheNodeHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--shutdown-timeout=3s")
 		never := make(chan struct{})
@@ -160,7 +160,7 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 	}
 }
 
-func TestSighup_ReloadsAndNeverEndsTheServer(t *testing.T) {
+func TestSighup_ReloadsWithoutStoppingTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		fail := true
@@ -194,7 +194,7 @@ func TestSighup_ReloadsAndNeverEndsTheServer(t *testing.T) {
 	})
 }
 
-func TestFatalError_EndsTheProcessWithItsReason(t *testing.T) {
+func TestFatalError_ExitsAndPrintsTheCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.node.loaded <- nil
@@ -280,7 +280,7 @@ func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 	}
 }
 
-func TestJSONLogs_StandAlone(t *testing.T) {
+func TestJSONLogs_AreTheOnlyOutput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--log-format=json")
 		w.node.loaded <- nil

@@ -96,7 +96,7 @@ func send(t *testing.T, addr, command string) string {
 	return fmt.Sprintf("%s", reply)
 }
 
-func TestVolume_SnapshotIsImportedOnceAndAChangeStopsTheStart(t *testing.T) {
+func TestVolume_SnapshotIsImportedOnceAndAChangeBlocksStartup(t *testing.T) {
 	v := newVolume(t)
 	v.write("dump.rdb", snapshot("old", library), 0)
 	v.expect("", "SET k new", "exit 0, reply OK")
@@ -116,14 +116,14 @@ func TestVolume_SnapshotIsImportedOnceAndAChangeStopsTheStart(t *testing.T) {
 	v.expect("", "GET k", "exit 0, reply new")
 }
 
-func TestVolume_SnapshotThatAppearsLaterStopsTheStart(t *testing.T) {
+func TestVolume_SnapshotAddedLaterBlocksStartup(t *testing.T) {
 	v := newVolume(t)
 	v.expect("", "SET k new", "exit 0, reply OK")
 	v.write("dump.rdb", snapshot("old", library), 0)
 	v.expect("", "PING", "dump.rdb is new or has changed")
 }
 
-func TestVolume_WorkingDirectoryCountsUnlessTheNodeIsUnrelatedToRedis(t *testing.T) {
+func TestVolume_WorkingDirectoryIsCheckedUnlessUnrelatedToRedis(t *testing.T) {
 	v := usedVolume{t, "."}
 	t.Chdir(t.TempDir())
 	v.write("dump.rdb", snapshot("old", library), 0)
@@ -148,7 +148,7 @@ func TestVolume_InMemoryLoadsTheSnapshotAndWritesNothing(t *testing.T) {
 	}
 }
 
-func TestVolume_FailedImportLeavesNothingAndIsRepeated(t *testing.T) {
+func TestVolume_FailedImportLeavesNothingAndIsRetried(t *testing.T) {
 	v := newVolume(t)
 	whole := snapshot("old", library)
 	for text, want := range map[string]string{
@@ -168,7 +168,7 @@ func TestVolume_FailedImportLeavesNothingAndIsRepeated(t *testing.T) {
 
 // Each case places one file in the volume, with or without a snapshot. If the file might hold newer
 // data than the server would import, startup must fail with an explanation.
-func TestVolume_NeverStartsEmptyOrStaleBesideDataOfRedis(t *testing.T) {
+func TestVolume_NeverStartsEmptyOrStaleNextToRedisData(t *testing.T) {
 	const incremental = "appendonlydir/appendonly.aof.1.incr.aof"
 	for _, test := range []struct {
 		file, args  string
@@ -198,7 +198,7 @@ func TestVolume_NeverStartsEmptyOrStaleBesideDataOfRedis(t *testing.T) {
 	}
 }
 
-func TestVolume_RemovedCommandIsForbiddenWhileTheSettingIsThere(t *testing.T) {
+func TestVolume_RemovedCommandIsDeniedWhileConfigured(t *testing.T) {
 	v := newVolume(t)
 	v.expect("", "ACL SETUSER app on", "exit 0, reply OK")
 	v.write("redis.conf", "rename-command KEYS ''\nrename-command GET ''", 0)
@@ -209,7 +209,7 @@ func TestVolume_RemovedCommandIsForbiddenWhileTheSettingIsThere(t *testing.T) {
 	v.expect("", "KEYS x", "exit 0, reply []")
 }
 
-func TestVolume_SettingsThatWouldRemoveThePasswordStopTheStart(t *testing.T) {
+func TestVolume_SettingsThatRemoveThePasswordBlockStartup(t *testing.T) {
 	v := newVolume(t)
 	const app = "--user app on nopass +@all"
 	v.expect(app+" --requirepass secret", "PING", "exit 0")

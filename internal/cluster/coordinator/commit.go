@@ -14,7 +14,7 @@ import (
 
 // A TxnBatch holds the writes of one or more transactions, divided by partition. Commit applies
 // them atomically in a single round of two-phase commit.
-type Batch struct {
+type TxnBatch struct {
 	Parts   []Part // sorted by partition; must not be empty
 	AllKeys bool   // see txn.Prepare
 	PrepareHead
@@ -85,7 +85,7 @@ const abortTimeout = 3 * time.Second
 // Otherwise it returns one of this package's errors, or the *wire.Error with which a leader
 // rejected its part, for example because of its memory limit. Canceling ctx has the same effect as
 // the expiry of b.Timeout.
-func (c *Coordinator) Commit(ctx context.Context, b *Batch) error {
+func (c *Coordinator) Commit(ctx context.Context, b *TxnBatch) error {
 	e := c.currentEpoch()
 	if e == nil {
 		return ErrNotCoordinator
@@ -136,7 +136,7 @@ type finished struct {
 
 // finishCommitted sends FINISH to the participants of a committed batch and releases them for the
 // next batch. If b.AwaitsFinish is set, it returns a channel that receives their replies.
-func (e *epoch) finishCommitted(id txn.ID, b *Batch) (applied chan finished) {
+func (e *epoch) finishCommitted(id txn.ID, b *TxnBatch) (applied chan finished) {
 	if b.AwaitsFinish {
 		applied = make(chan finished, len(b.Parts))
 	}
@@ -156,9 +156,9 @@ func (e *epoch) finishCommitted(id txn.ID, b *Batch) (applied chan finished) {
 func awaitFinish(ctx context.Context, applied <-chan finished, parts []Part) {
 	for range parts {
 		select {
-		case answer := <-applied:
-			i := slices.IndexFunc(parts, func(p Part) bool { return p.Partition == answer.partition })
-			parts[i].Applied = answer.index
+		case reply := <-applied:
+			i := slices.IndexFunc(parts, func(p Part) bool { return p.Partition == reply.partition })
+			parts[i].Applied = reply.index
 		case <-ctx.Done():
 			return
 		}
@@ -168,7 +168,7 @@ func awaitFinish(ctx context.Context, applied <-chan finished, parts []Part) {
 // prepare sends PREPARE to all participants and returns one verdict per part, which is 0 if no vote
 // was received. It stops waiting at the first participant that does not vote yes, and returns the
 // reason as failure.
-func (e *epoch) prepare(ctx context.Context, id txn.ID, b *Batch) (verdicts []txn.Verdict, failure error) {
+func (e *epoch) prepare(ctx context.Context, id txn.ID, b *TxnBatch) (verdicts []txn.Verdict, failure error) {
 	participants := make([]int, len(b.Parts))
 	for i, part := range b.Parts {
 		participants[i] = part.Partition
@@ -197,20 +197,20 @@ func (e *epoch) prepare(ctx context.Context, id txn.ID, b *Batch) (verdicts []tx
 // awaitVote waits for one participant's vote. It returns an error unless the vote is yes.
 func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) (txn.Verdict, error) {
 	body, err := call.Wait(ctx)
-	if errors.Is(err, exchange.ErrNoAnswer) {
+	if errors.Is(err, exchange.ErrNoReply) {
 		return 0, &UnavailableError{part.Partition}
 	}
-	var answer txn.Answer
+	var reply txn.Reply
 	if err == nil {
-		answer, err = txn.DecodeAnswer(body)
+		reply, err = txn.DecodeReply(body)
 	}
 	if err != nil {
 		// A rejection that was not logged does not count as a no vote. The request may have been
 		// sent twice, and the partition may have logged a yes for the first copy.
 		return 0, err
 	}
-	part.Index = answer.Index
-	switch answer.Verdict {
+	part.Index = reply.Index
+	switch reply.Verdict {
 	case txn.Yes:
 		return txn.Yes, nil
 	case txn.Stale:
@@ -219,7 +219,7 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 	case txn.Moved:
 		return txn.Moved, ErrMoved
 	}
-	return answer.Verdict, ErrConflict
+	return reply.Verdict, ErrConflict
 }
 
 // abort aborts a batch for which some participant did not vote yes.
@@ -230,7 +230,7 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 // returns ErrUnknownOutcome.
 func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause error) error {
 	applied := make(chan finished, len(parts))
-	refused := false
+	votedNo := false
 	e.mu.Lock()
 	for i, part := range parts {
 		p := e.participants[part.Partition]
@@ -238,7 +238,7 @@ func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause err
 		// A yes vote proves that the partition has applied all earlier FINISH messages.
 		p.mayFollow = verdicts[i] == txn.Yes
 		if verdicts[i] > txn.Stale {
-			refused = true
+			votedNo = true
 		} else {
 			e.finish(part.Partition, id, false, applied)
 		}
@@ -246,7 +246,7 @@ func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause err
 	e.notify()
 	e.mu.Unlock()
 
-	if !refused {
+	if !votedNo {
 		select {
 		case <-applied:
 		case <-e.ctx.Done():

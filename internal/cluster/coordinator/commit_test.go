@@ -28,7 +28,7 @@ type leaders struct {
 	mu sync.Mutex
 	// replies overrides the reply to a message, keyed by the message's text. A nil value makes the
 	// partition unavailable for that message. All other messages get a yes.
-	answers map[string]*txn.Answer
+	replies map[string]*txn.Reply
 	log     []string // messages received, without duplicates
 }
 
@@ -38,7 +38,7 @@ func (l *leaders) Partitions() int    { return 3 }
 func (l *leaders) HasLeader(int) bool { return true }
 func (l *leaders) Term(int) uint64    { return l.elections.Load() }
 
-func (l *leaders) handle(r exchange.Request, answer exchange.Answer) {
+func (l *leaders) handle(r exchange.Request, answer exchange.ReplyFunc) {
 	if r.Kind == exchange.Prepare {
 		_, r.Body = CutPrepareHead(r.Body)
 	}
@@ -55,9 +55,9 @@ func (l *leaders) handle(r exchange.Request, answer exchange.Answer) {
 	if !slices.Contains(l.log, text) {
 		l.log = append(l.log, text)
 	}
-	switch a, special := l.answers[text]; {
+	switch a, special := l.replies[text]; {
 	case !special:
-		answer((&txn.Answer{Verdict: txn.Yes}).Append(nil), nil)
+		answer((&txn.Reply{Verdict: txn.Yes}).Append(nil), nil)
 	case a != nil:
 		answer(a.Append(nil), nil)
 	default:
@@ -66,8 +66,8 @@ func (l *leaders) handle(r exchange.Request, answer exchange.Answer) {
 }
 
 // start runs a coordinator in epoch 5. It must be called inside a synctest bubble.
-func start(t *testing.T, answers map[string]*txn.Answer) *leaders {
-	l := &leaders{answers: answers}
+func start(t *testing.T, answers map[string]*txn.Reply) *leaders {
+	l := &leaders{replies: answers}
 	l.term.Store(5)
 	self := ring.NodeID{1}
 	x := exchange.New(exchange.Options{Self: self, Leader: func(int) ring.NodeID { return self }, Handle: l.handle})
@@ -79,7 +79,7 @@ func start(t *testing.T, answers map[string]*txn.Answer) *leaders {
 }
 
 func (l *leaders) commit(partitions ...int) error {
-	b := Batch{Timeout: time.Second}
+	b := TxnBatch{Timeout: time.Second}
 	for _, p := range partitions {
 		b.Parts = append(b.Parts, Part{Partition: p})
 	}
@@ -96,7 +96,7 @@ func (l *leaders) hasSent(text string) bool {
 // Commit may report success or a definite failure only when no later coordinator can decide
 // otherwise. In all other cases it must return ErrUnknownOutcome.
 func TestCommit_ReportsOnlyWhatIsCertain(t *testing.T) {
-	type answers = map[string]*txn.Answer
+	type answers = map[string]*txn.Reply
 	for _, c := range []struct {
 		name    string
 		answers answers
@@ -146,9 +146,9 @@ func TestRun_WritesNothingInAClusterWithoutTransactions(t *testing.T) {
 // the old batch is resolved.
 func TestRecovery_BlocksOnlyThePartitionsOfAnUndecidedBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pending := &txn.Answer{Verdict: txn.Yes, Pending: txn.ID{Epoch: 4, Counter: 9}, Participants: []int{1, 3}}
+		pending := &txn.Reply{Verdict: txn.Yes, Pending: txn.ID{Epoch: 4, Counter: 9}, Participants: []int{1, 3}}
 		// Partition 3 was created by a split that this node has not learned about yet.
-		l := start(t, map[string]*txn.Answer{"fence 1": pending, "fence 3": nil})
+		l := start(t, map[string]*txn.Reply{"fence 1": pending, "fence 3": nil})
 		if err := l.commit(0, 2); err != nil {
 			t.Fatal(err)
 		}
@@ -156,7 +156,7 @@ func TestRecovery_BlocksOnlyThePartitionsOfAnUndecidedBatch(t *testing.T) {
 			t.Fatalf("a batch on partition 1 did not wait for recovery; sent %q", l.log)
 		}
 		l.mu.Lock()
-		l.answers["fence 3"] = pending
+		l.replies["fence 3"] = pending
 		l.mu.Unlock()
 		if err := l.commit(1, 2); err != nil || !l.hasSent("finish 1 4.9 true") || !l.hasSent("finish 3 4.9 true") {
 			t.Fatalf("Commit() = %v after sending %q, want nil and batch 4.9 committed in "+

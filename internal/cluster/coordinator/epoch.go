@@ -30,15 +30,15 @@ type epoch struct {
 
 // participant holds the coordinator's state for one partition. All fields are guarded by epoch.mu.
 type participant struct {
-	fence *txn.Answer // the reply to FENCE; nil until it arrives
+	fence *txn.Reply // the reply to FENCE; nil until it arrives
 	// undecided is true while the outcome of the batch in fence.Pending is unknown.
 	undecided bool
 	inBatch   bool // in use by a Commit call
 	// outstanding counts the FINISH messages to which the partition has not replied yet. If
 	// mayFollow is true, the next PREPARE need not wait for those replies. It is sent right behind
 	// the FINISH, so that the partition can log both with one disk write.
-	unanswered int
-	mayFollow  bool
+	outstanding int
+	mayFollow   bool
 	// term is the partition's last known term, and rechecks counts the recheck calls in progress
 	// for the partition.
 	term     uint64
@@ -48,13 +48,13 @@ type participant struct {
 // free reports whether the partition can take part in a new batch.
 func (p *participant) free() bool {
 	recovered := p.fence != nil && !p.undecided
-	finished := p.unanswered == 0 || p.mayFollow
+	finished := p.outstanding == 0 || p.mayFollow
 	return recovered && finished && !p.inBatch && p.rechecks == 0
 }
 
 // idle reports whether the partition has confirmed that all of its batches are finished.
 func (p *participant) idle() bool {
-	return p.fence != nil && !p.undecided && p.unanswered == 0 && !p.inBatch
+	return p.fence != nil && !p.undecided && p.outstanding == 0 && !p.inBatch
 }
 
 func newEpoch(c *Coordinator, number uint64) *epoch {
@@ -140,7 +140,7 @@ func (e *epoch) firstAwaited(parts []Part) (partition int, waits bool) {
 // buffer. e.mu must be held.
 func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- finished) {
 	p := e.participants[partition]
-	p.unanswered++
+	p.outstanding++
 	message := &txn.Finish{Epoch: e.number, ID: id, Commit: commit}
 	request := exchange.Request{Kind: exchange.Finish, Partition: partition, Body: message.Append(nil)}
 	if e.ctx.Err() != nil {
@@ -149,16 +149,16 @@ func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- fin
 	}
 	call := e.exchange.Start(request) // sent under e.mu, so that it precedes the next PREPARE
 	e.start(func() {
-		answer, ok := e.awaitAnswer(call, request)
+		reply, ok := e.awaitReply(call, request)
 		if !ok {
 			return
 		}
 		if applied != nil {
-			applied <- finished{partition, answer.Index}
+			applied <- finished{partition, reply.Index}
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		p.unanswered--
+		p.outstanding--
 		e.notify()
 	})
 }
@@ -166,13 +166,13 @@ func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- fin
 // awaitReply waits for the reply to a FINISH or FENCE, and retries the request until the partition
 // accepts it. It returns false if the epoch has ended. A Stale verdict shows that a newer
 // coordinator exists, and ends the epoch.
-func (e *epoch) awaitAnswer(call *exchange.Call, request exchange.Request) (answer txn.Answer, ok bool) {
+func (e *epoch) awaitReply(call *exchange.Call, request exchange.Request) (answer txn.Reply, ok bool) {
 	const pause = 100 * time.Millisecond
 	for {
 		body, err := call.Wait(e.ctx)
 		call.Drop()
 		if err == nil {
-			answer, err = txn.DecodeAnswer(body)
+			answer, err = txn.DecodeReply(body)
 		}
 		if err == nil {
 			if answer.Verdict == txn.Stale {

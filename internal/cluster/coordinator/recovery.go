@@ -28,12 +28,12 @@ const (
 // The batch is committed if any participant has already committed it, or if it is pending in all of
 // them. It is aborted if some participant has neither prepared nor committed it. Otherwise it
 // remains undecided until more replies arrive.
-func decide(id txn.ID, answers []*txn.Answer) outcome {
+func decide(id txn.ID, replies []*txn.Reply) outcome {
 	if mutant.On(mutant.SuccessorAborts) {
 		return aborted // injected bug: a client may already have seen the batch succeed
 	}
 	var silent, unprepared bool
-	for _, a := range answers {
+	for _, a := range replies {
 		switch {
 		case a == nil:
 			silent = true
@@ -72,19 +72,19 @@ func (e *epoch) addParticipants(n int) {
 // fence sends FENCE to a partition and waits for the reply. It then finishes any pending batches
 // whose outcome has become known.
 func (e *epoch) fence(partition int) {
-	answer, ok := e.sendFence(partition)
+	reply, ok := e.sendFence(partition)
 	if !ok {
 		return
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	p := e.participants[partition]
-	p.fence = &answer
-	if !answer.Pending.IsZero() {
+	p.fence = &reply
+	if !reply.Pending.IsZero() {
 		p.undecided = true
 		// The batch may involve a partition that was created by a split this node has not learned
 		// about yet.
-		e.addParticipants(slices.Max(answer.Participants) + 1)
+		e.addParticipants(slices.Max(reply.Participants) + 1)
 	}
 	e.finishDecided()
 	e.notify()
@@ -96,11 +96,11 @@ func (e *epoch) finishDecided() {
 		if !p.undecided {
 			continue
 		}
-		var answers []*txn.Answer
+		var replies []*txn.Reply
 		for _, other := range p.fence.Participants {
-			answers = append(answers, e.participants[other].fence)
+			replies = append(replies, e.participants[other].fence)
 		}
-		if outcome := decide(p.fence.Pending, answers); outcome != undecided {
+		if outcome := decide(p.fence.Pending, replies); outcome != undecided {
 			p.undecided = false
 			e.recovered.Add(1)
 			e.finish(partition, p.fence.Pending, outcome == committed, nil)
@@ -110,10 +110,10 @@ func (e *epoch) finishDecided() {
 
 // sendFence sends FENCE to a partition and returns its reply. It returns false if the epoch has
 // ended.
-func (e *epoch) sendFence(partition int) (txn.Answer, bool) {
+func (e *epoch) sendFence(partition int) (txn.Reply, bool) {
 	message := &txn.Fence{Epoch: e.number}
 	request := exchange.Request{Kind: exchange.Fence, Partition: partition, Body: message.Append(nil)}
-	return e.awaitAnswer(e.exchange.Start(request), request)
+	return e.awaitReply(e.exchange.Start(request), request)
 }
 
 // recheckNewLeaders starts a recheck for each partition whose term has advanced.
@@ -149,12 +149,12 @@ func (e *epoch) recheck(partition int, p *participant) {
 		e.mu.Lock()
 	}
 	e.mu.Unlock()
-	answer, ok := e.sendFence(partition)
+	reply, ok := e.sendFence(partition)
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if ok && !answer.Pending.IsZero() {
-		e.finish(partition, answer.Pending, false, nil)
+	if ok && !reply.Pending.IsZero() {
+		e.finish(partition, reply.Pending, false, nil)
 	}
 	p.rechecks--
 	e.notify()

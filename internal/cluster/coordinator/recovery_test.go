@@ -10,18 +10,18 @@ import (
 func TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged(t *testing.T) {
 	id := txn.ID{Epoch: 2, Counter: 7}
 	later := txn.ID{Epoch: 2, Counter: 8}
-	prepared := &txn.Answer{Pending: id}
-	finished := &txn.Answer{Pending: later, Shared: []txn.ID{id}}
-	unprepared := &txn.Answer{Shared: []txn.ID{{Epoch: 2, Counter: 6}, later}}
+	prepared := &txn.Reply{Pending: id}
+	finished := &txn.Reply{Pending: later, Shared: []txn.ID{id}}
+	unprepared := &txn.Reply{Shared: []txn.ID{{Epoch: 2, Counter: 6}, later}}
 	for _, c := range []struct {
 		name    string
-		answers []*txn.Answer
+		answers []*txn.Reply
 		want    outcome
 	}{
-		{"all have voted yes", []*txn.Answer{prepared, prepared}, committed},
-		{"one has committed it and moved on", []*txn.Answer{prepared, finished, nil}, committed},
-		{"one has not voted yes", []*txn.Answer{prepared, nil, unprepared}, aborted},
-		{"one has not replied", []*txn.Answer{prepared, nil}, undecided},
+		{"all have voted yes", []*txn.Reply{prepared, prepared}, committed},
+		{"one has committed it and moved on", []*txn.Reply{prepared, finished, nil}, committed},
+		{"one has not voted yes", []*txn.Reply{prepared, nil, unprepared}, aborted},
+		{"one has not replied", []*txn.Reply{prepared, nil}, undecided},
 	} {
 		if got := decide(id, c.answers); got != c.want {
 			t.Errorf("%s: decide() = %d, want %d", c.name, got, c.want)
@@ -34,14 +34,14 @@ func TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged(t *testing.T) {
 // confirmed its FINISH, so the coordinator must keep trying to commit there.
 func TestRun_UnlocksOnlyABatchWhoseConfirmedFinishWasLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := start(t, map[string]*txn.Answer{"finish 2 5.1 true": nil})
+		l := start(t, map[string]*txn.Reply{"finish 2 5.1 true": nil})
 		if err := l.commit(1, 2); err != nil {
 			t.Fatal(err)
 		}
-		pending := &txn.Answer{Verdict: txn.Yes, Pending: txn.ID{Epoch: 5, Counter: 1}}
+		pending := &txn.Reply{Verdict: txn.Yes, Pending: txn.ID{Epoch: 5, Counter: 1}}
 		l.mu.Lock()
-		l.answers["fence 1"] = pending
-		l.answers["fence 2"] = pending
+		l.replies["fence 1"] = pending
+		l.replies["fence 2"] = pending
 		l.mu.Unlock()
 		l.seen.Store(true)
 		l.elections.Add(1)

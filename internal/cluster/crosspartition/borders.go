@@ -90,7 +90,7 @@ func NewBorders(period time.Duration) *Borders { return &Borders{length: period}
 
 // Record counts a request that s selected. The sample also stands for the requests that s skipped
 // before it.
-func (b *Borders) Note(now time.Duration, s *Sampler, span Span, weight int) {
+func (b *Borders) Record(now time.Duration, s *Sampler, span Span, weight int) {
 	if span.end == 0 {
 		return
 	}

@@ -32,7 +32,7 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 		var all, upper, crossing int64
 		for _, slots := range rapid.SliceOfN(keys, 0, 50).Draw(t, "requests") {
 			if s.Due() {
-				b.Note(0, &s, spanOf(slots...), 1)
+				b.Record(0, &s, spanOf(slots...), 1)
 			}
 			if slices.ContainsFunc(slots, func(slot uint16) bool { return slot < first || slot > last }) {
 				continue
@@ -63,7 +63,7 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 
 // Every fourth request crosses the border. A sampler with a fixed stride would see all of those
 // requests or none of them.
-func TestBorders_EstimateManyRequestsFromFewWhateverTheirRhythm(t *testing.T) {
+func TestBorders_EstimatePeriodicWorkloadFromFewSamples(t *testing.T) {
 	const requests = 1_000_000
 	b := NewBorders(Period)
 	samples := 0
@@ -75,11 +75,11 @@ func TestBorders_EstimateManyRequestsFromFewWhateverTheirRhythm(t *testing.T) {
 		samples++
 		switch i % 4 {
 		case 0:
-			b.Note(0, &s, spanOf(100, 9000), 1)
+			b.Record(0, &s, spanOf(100, 9000), 1)
 		case 1:
-			b.Note(0, &s, spanOf(100, 5000), 1)
+			b.Record(0, &s, spanOf(100, 5000), 1)
 		default:
-			b.Note(0, &s, spanOf(100), 1)
+			b.Record(0, &s, spanOf(100), 1)
 		}
 	}
 	all, _, crossing := b.Window(0, 1).Within(0, 8192, ring.Slots-1)
@@ -98,7 +98,7 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 		all, _, _ := b.Window(now, periods).Within(0, 16, 31)
 		return all
 	}
-	b.Note(9*time.Second, new(Sampler), spanOf(1), 1)
+	b.Record(9*time.Second, new(Sampler), spanOf(1), 1)
 	for _, tc := range []struct {
 		now           time.Duration
 		recent, whole int64
@@ -110,7 +110,7 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 				tc.now, recent, whole, tc.recent, tc.whole)
 		}
 	}
-	b.Note(70*time.Second, new(Sampler), spanOf(1), 5) // overwrites the first period in the ring buffer
+	b.Record(70*time.Second, new(Sampler), spanOf(1), 5) // overwrites the first period in the ring buffer
 	if got := requests(70*time.Second, Minute); got != 5 {
 		t.Errorf("got %d requests in the last minute, want 5", got)
 	}
@@ -119,8 +119,8 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 func TestBorders_RequestsFromBeforeASplitDoNotCrossWithinItsHalves(t *testing.T) {
 	const half = ring.Slots / 2
 	b := NewBorders(Period)
-	b.Note(0, new(Sampler), spanOf(100, ring.Slots-100), 1)
-	b.Note(0, new(Sampler), spanOf(100), 1)
+	b.Record(0, new(Sampler), spanOf(100, ring.Slots-100), 1)
+	b.Record(0, new(Sampler), spanOf(100), 1)
 	w := b.Window(0, Minute)
 	if all, _, crossing := w.Within(0, half, ring.Slots-1); all != 2 || crossing != 1 {
 		t.Errorf("before the split, %d of %d requests cross, want 1 of 2", crossing, all)

@@ -82,8 +82,8 @@ func isID(segment string) bool {
 // commonID returns an ID segment that appears in every key, if there is one.
 func commonID(keys [][]string) (id string, ok bool) {
 	for _, segment := range keys[0] {
-		lacks := func(key []string) bool { return !slices.Contains(key, segment) }
-		if isID(segment) && !slices.ContainsFunc(keys, lacks) {
+		missing := func(key []string) bool { return !slices.Contains(key, segment) }
+		if isID(segment) && !slices.ContainsFunc(keys, missing) {
 			return segment, true
 		}
 	}

@@ -64,7 +64,7 @@ func (m *Meter) Recent(totals stats.TransactionCounts, periods int) stats.Transa
 // Record adds c.Writes to the count for c's kind. If the maximum number of kinds is already being
 // tracked, a new kind replaces the least frequent one. This way, a flood of rare kinds cannot evict
 // a frequent kind.
-func (m *Meter) Note(c wire.CrossPartitionRequest) {
+func (m *Meter) Record(c wire.CrossPartitionRequest) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := &m.periods[0]

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestPolicy_ChangesOnlyAfterItsTime(t *testing.T) {
+func TestPolicy_SwitchesOnlyAfterSustainedChange(t *testing.T) {
 	var p Policy
 	together := false
 	for i, step := range []struct {
@@ -63,9 +63,9 @@ func TestDescribe_SuggestsAHashTag(t *testing.T) {
 func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 	var m Meter
 	for i := range 10_000 {
-		m.Note(wire.CrossPartitionRequest{Request: fmt.Sprint("rare ", i), Writes: 1})
+		m.Record(wire.CrossPartitionRequest{Request: fmt.Sprint("rare ", i), Writes: 1})
 		if i >= 5000 && i%10 == 0 {
-			m.Note(wire.CrossPartitionRequest{Request: "frequent", Writes: 1})
+			m.Record(wire.CrossPartitionRequest{Request: "frequent", Writes: 1})
 		}
 		if i == 7000 {
 			m.EndPeriod(stats.TransactionCounts{Across: 7})

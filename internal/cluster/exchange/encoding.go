@@ -43,7 +43,7 @@ func (w *Writer) String(s string) {
 type Reader struct{ varint.Reader }
 
 // ErrCorrupt is returned by Reader.Err for a malformed body. It is shared and must not be modified.
-var ErrDamaged = wire.NewError(wire.Internal, "a message between nodes is corrupt")
+var ErrCorrupt = wire.NewError(wire.Internal, "a message between nodes is corrupt")
 
 // NewReader returns a Reader for body. Slices returned by the Reader alias body.
 func NewReader(body []byte) *Reader { return &Reader{varint.Reader{Unread: body}} }
@@ -71,7 +71,7 @@ func (r *Reader) More() bool { return len(r.Unread) > 0 }
 // Err returns ErrCorrupt if any read ran past the end of the body or found an invalid number.
 func (r *Reader) Err() error {
 	if r.Failed {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	return nil
 }

@@ -34,10 +34,10 @@ func connect(lost int32, handle Handler) *Exchange {
 	return nodes[1]
 }
 
-func TestCall_IsRepeatedUntilItHasAFinalAnswer(t *testing.T) {
+func TestCall_IsRetriedUntilItGetsAFinalReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		statuses := []wire.Status{wire.NotLeader, wire.Busy, wire.OK, wire.TooLarge}
-		x := connect(2, func(r Request, answer Answer) {
+		x := connect(2, func(r Request, answer ReplyFunc) {
 			status := statuses[0]
 			statuses = statuses[1:]
 			if status != wire.OK {
@@ -51,17 +51,17 @@ func TestCall_IsRepeatedUntilItHasAFinalAnswer(t *testing.T) {
 			t.Fatalf("Wait() = %v, %v, want the body, kind and partition of the request", body, err)
 		}
 		_, err := x.Start(request).Wait(t.Context())
-		if refusal, ok := errors.AsType[*wire.Error](err); !ok || refusal.Status != wire.TooLarge || len(x.calls) > 0 {
+		if wireErr, ok := errors.AsType[*wire.Error](err); !ok || wireErr.Status != wire.TooLarge || len(x.calls) > 0 {
 			t.Fatalf("Wait() = %v with the open calls %v, want TooLarge and no open call", err, x.calls)
 		}
 	})
 }
 
-func TestCall_EndsWithItsContext(t *testing.T) {
+func TestCall_ReturnsWhenItsContextExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := connect(0, func(Request, Answer) {}).Start(Request{}).Wait(ctx); !errors.Is(err, ErrNoAnswer) {
+		if _, err := connect(0, func(Request, ReplyFunc) {}).Start(Request{}).Wait(ctx); !errors.Is(err, ErrNoReply) {
 			t.Fatal(err)
 		}
 	})
@@ -69,10 +69,10 @@ func TestCall_EndsWithItsContext(t *testing.T) {
 
 func FuzzReceive(f *testing.F) {
 	f.Add([]byte{frameRequest, 1, byte(Fetch), 3, 2, 'a', 'b'})
-	f.Add([]byte{frameAnswer, 1, 0, 'a'})
+	f.Add([]byte{frameReply, 1, 0, 'a'})
 	f.Add([]byte{frameRequest, 0xff})
 	f.Fuzz(func(_ *testing.T, frame []byte) {
-		x := connect(0, func(r Request, answer Answer) {
+		x := connect(0, func(r Request, answer ReplyFunc) {
 			for in := NewReader(r.Body); in.More(); {
 				answer(in.Bytes(), nil)
 			}

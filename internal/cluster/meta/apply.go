@@ -42,7 +42,7 @@ type Result struct {
 
 // reject builds the return values of Op.apply for a command that is not allowed and therefore
 // changes nothing.
-func refuse(code Code, format string, args ...any) (changed bool, r Result) {
+func reject(code Code, format string, args ...any) (changed bool, r Result) {
 	return false, newResult(code, format, args...)
 }
 
@@ -103,7 +103,7 @@ func (s *State) Lookup(id RequestID) (Result, bool) {
 // DivergesFrom reports whether the history of s differs from the history of earlier, a state at a
 // lower log index. It does so by checking whether s has applied the last request that earlier
 // applied. known is false if that request is so old that s may have discarded its record.
-func (s *State) Lacks(earlier *State) (lacks, known bool) {
+func (s *State) DivergesFrom(earlier *State) (diverges, known bool) {
 	if len(earlier.recent) == 0 {
 		return false, true
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestApply_LoneNodeHasEverything(t *testing.T) {
+func TestApply_FirstNodeIsOnlyVoterOfEveryGroup(t *testing.T) {
 	s := Bootstrap(testCluster, member(0), 4, 3)
 	if err := s.check(); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestJoin_AddsAMember(t *testing.T) {
 	}
 }
 
-func TestJoin_IsRefused(t *testing.T) {
+func TestJoin_RejectsInvalidAndConflictingNodes(t *testing.T) {
 	m := boot(4, 3)
 	m.join(t, 1)
 	with := func(change func(*Join)) *Join {
@@ -56,21 +56,21 @@ func TestJoin_IsRefused(t *testing.T) {
 		change(j)
 		return j
 	}
-	m.refused(t, WrongCluster, with(func(j *Join) { j.Cluster[5]++ }))
-	m.refused(t, WrongCluster, with(func(j *Join) { j.Partitions = 5 }))
-	if text := m.refused(t, Conflict, with(func(j *Join) { j.Node.PeerAddr = describe(1).PeerAddr })); !strings.Contains(text, "peer address "+describe(1).PeerAddr) {
+	m.mustReject(t, WrongCluster, with(func(j *Join) { j.Cluster[5]++ }))
+	m.mustReject(t, WrongCluster, with(func(j *Join) { j.Partitions = 5 }))
+	if text := m.mustReject(t, Conflict, with(func(j *Join) { j.Node.PeerAddr = describe(1).PeerAddr })); !strings.Contains(text, "peer address "+describe(1).PeerAddr) {
 		t.Errorf("Join with a duplicate peer address = %s, want the address in the message", text)
 	}
-	if text := m.refused(t, Conflict, with(func(j *Join) { j.Node.Addr = describe(1).Addr })); !strings.Contains(text, "client address "+describe(1).Addr) {
+	if text := m.mustReject(t, Conflict, with(func(j *Join) { j.Node.Addr = describe(1).Addr })); !strings.Contains(text, "client address "+describe(1).Addr) {
 		t.Errorf("Join with a duplicate client address = %s, want the address in the message", text)
 	}
-	m.refused(t, Conflict, with(func(j *Join) { j.Node.ID = nodeID(1) })) // a copied data directory
+	m.mustReject(t, Conflict, with(func(j *Join) { j.Node.ID = nodeID(1) })) // a copied data directory
 	for _, bad := range []string{"", "host", "host:0", "host:99999", ":7000", "a:b:7000", "[::1:7000", "[1.2.3.4]:7000", "h\n:7000", strings.Repeat("h", 300) + ":7000"} {
-		m.refused(t, Invalid, with(func(j *Join) { j.Node.PeerAddr = bad }))
+		m.mustReject(t, Invalid, with(func(j *Join) { j.Node.PeerAddr = bad }))
 	}
-	m.refused(t, Invalid, with(func(j *Join) { j.Node.Zone = strings.Repeat("z", 65) }))
-	m.refused(t, Invalid, with(func(j *Join) { j.Node.Version = "1\x00" }))
-	m.refused(t, Invalid, with(func(j *Join) { j.Node.ID = [16]byte{} }))
+	m.mustReject(t, Invalid, with(func(j *Join) { j.Node.Zone = strings.Repeat("z", 65) }))
+	m.mustReject(t, Invalid, with(func(j *Join) { j.Node.Version = "1\x00" }))
+	m.mustReject(t, Invalid, with(func(j *Join) { j.Node.ID = [16]byte{} }))
 	for _, good := range []string{"db1.example:7000", "10.0.0.1:1", "[::1]:65535", "[fe80::1]:7000"} {
 		m.must(t, with(func(j *Join) { j.Node.PeerAddr, j.Node.Boot = good, m.Index }))
 		if m.Member(nodeID(2)).PeerAddr != good {
@@ -84,7 +84,7 @@ func TestJoin_IsRefused(t *testing.T) {
 	m.must(t, with(func(j *Join) { j.Node.PeerAddr = describe(1).PeerAddr }))
 }
 
-func TestApply_MarkingDownMeansOneRunOfANode(t *testing.T) {
+func TestApply_MarkDownAppliesToOneRunOfANode(t *testing.T) {
 	m := boot(1, 1)
 	m.join(t, 1)
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
@@ -103,16 +103,16 @@ func TestApply_MarkingDownMeansOneRunOfANode(t *testing.T) {
 	again := describe(1)
 	again.Boot++
 	m.must(t, &UpdateMember{again})
-	m.refused(t, Stale, &MarkDown{nodeID(1), describe(1).Boot})
-	m.refused(t, UnknownNode, &MarkDown{nodeID(9), 1})
-	m.refused(t, UnknownNode, &UpdateMember{describe(9)})
+	m.mustReject(t, Stale, &MarkDown{nodeID(1), describe(1).Boot})
+	m.mustReject(t, UnknownNode, &MarkDown{nodeID(9), 1})
+	m.mustReject(t, UnknownNode, &UpdateMember{describe(9)})
 }
 
 func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	m := boot(1, 1)
-	m.refused(t, NotNow, &Drain{nodeID(0)})
-	m.refused(t, NotNow, &Remove{Node: nodeID(0)})
-	m.refused(t, UnknownNode, &Drain{nodeID(1)})
+	m.mustReject(t, NotNow, &Drain{nodeID(0)})
+	m.mustReject(t, NotNow, &Remove{Node: nodeID(0)})
+	m.mustReject(t, UnknownNode, &Drain{nodeID(1)})
 	m.join(t, 1)
 	m.must(t, &Drain{nodeID(0)})
 	since := m.TimestampMs
@@ -121,8 +121,8 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 		t.Fatalf("after Drain at %d and again at %d, member = %+v, want StateMs to be the first time",
 			since, m.TimestampMs, got)
 	}
-	m.refused(t, NotNow, &Drain{nodeID(1)})
-	m.refused(t, NotNow, &Forget{nodeID(0)})
+	m.mustReject(t, NotNow, &Drain{nodeID(1)})
+	m.mustReject(t, NotNow, &Forget{nodeID(0)})
 	m.must(t, &Undrain{nodeID(0)})
 	m.must(t, &Remove{Node: nodeID(1)})
 	if got := m.Member(nodeID(1)).State; got != Leaving {
@@ -136,28 +136,28 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 		t.Fatal("after Forget, the node is still a member or has no tombstone")
 	}
 	for _, op := range []Op{&Join{Cluster: testCluster, Node: describe(1)}, &UpdateMember{describe(1)}, &Drain{nodeID(1)}, &Undrain{nodeID(1)}} {
-		m.refused(t, RemovedNode, op)
+		m.mustReject(t, RemovedNode, op)
 	}
 	m.must(t, &Remove{Node: nodeID(1)}) // removing it again is not an error
 }
 
-func TestApply_RemovingByForceIsForTheDead(t *testing.T) {
+func TestApply_ForcedRemovalRequiresADownNode(t *testing.T) {
 	m := boot(1, 1)
 	m.join(t, 1)
 	m.converge(t)
 	m.must(t, m.target(1, Replica{nodeID(0), 1, Voter}, Replica{nodeID(1), 2, Voter}))
 	m.converge(t)
-	m.refused(t, NotNow, &Remove{Node: nodeID(1), Force: true})
+	m.mustReject(t, NotNow, &Remove{Node: nodeID(1), Force: true})
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
 	m.must(t, &Remove{Node: nodeID(1), Force: true})
 	if got := m.Member(nodeID(1)); got.State != Removed || !m.Tombstoned(nodeID(1)) {
 		t.Fatalf("after a forced Remove, member = %+v, want it removed and tombstoned", got)
 	}
-	m.refused(t, RemovedNode, &Join{Cluster: testCluster, Node: describe(1)})
-	m.refused(t, RemovedNode, &Undrain{nodeID(1)})
-	m.refused(t, NotNow, &Forget{nodeID(1)})
+	m.mustReject(t, RemovedNode, &Join{Cluster: testCluster, Node: describe(1)})
+	m.mustReject(t, RemovedNode, &Undrain{nodeID(1)})
+	m.mustReject(t, NotNow, &Forget{nodeID(1)})
 	m.must(t, m.target(1, Replica{nodeID(0), 1, Voter}))
-	m.refused(t, NotNow, &Forget{nodeID(1)})
+	m.mustReject(t, NotNow, &Forget{nodeID(1)})
 	m.converge(t)
 	m.must(t, &Forget{nodeID(1)})
 }
@@ -169,16 +169,16 @@ func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 	}
 	m.converge(t)
 	r := func(n int, id uint64) Replica { return Replica{nodeID(n), id, Voter} }
-	m.refused(t, Invalid, m.target(1, r(0, 1), r(1, 3)))                         // not the next ID
-	m.refused(t, Invalid, m.target(1, r(0, 1), r(0, 2)))                         // duplicate node
-	m.refused(t, Invalid, m.target(1, r(0, 1), r(1, 2), r(2, 3)))                // adds two voters
-	m.refused(t, Invalid, m.target(1))                                           // no voters
-	m.refused(t, Invalid, m.target(1, r(0, 1), Replica{nodeID(1), 2, Learner}))  // learner in the target
-	m.refused(t, Invalid, m.target(1, r(0, 1), r(9, 2)))                         // not a member
-	m.refused(t, Invalid, m.target(1, r(0, 2)))                                  // same node, different ID
-	m.refused(t, Invalid, &SetTargets{[]GroupTarget{{Group: 3, Replicas: nil}}}) // no such group
+	m.mustReject(t, Invalid, m.target(1, r(0, 1), r(1, 3)))                         // not the next ID
+	m.mustReject(t, Invalid, m.target(1, r(0, 1), r(0, 2)))                         // duplicate node
+	m.mustReject(t, Invalid, m.target(1, r(0, 1), r(1, 2), r(2, 3)))                // adds two voters
+	m.mustReject(t, Invalid, m.target(1))                                           // no voters
+	m.mustReject(t, Invalid, m.target(1, r(0, 1), Replica{nodeID(1), 2, Learner}))  // learner in the target
+	m.mustReject(t, Invalid, m.target(1, r(0, 1), r(9, 2)))                         // not a member
+	m.mustReject(t, Invalid, m.target(1, r(0, 2)))                                  // same node, different ID
+	m.mustReject(t, Invalid, &SetTargets{[]GroupTarget{{Group: 3, Replicas: nil}}}) // no such group
 	m.must(t, m.target(1, r(0, 1), r(1, 2)))
-	m.refused(t, Stale, &SetTargets{[]GroupTarget{{1, 0, 0, []Replica{r(0, 1), r(2, 3)}}}})
+	m.mustReject(t, Stale, &SetTargets{[]GroupTarget{{1, 0, 0, []Replica{r(0, 1), r(2, 3)}}}})
 	m.converge(t)
 	m.must(t, m.target(1, r(1, 2), r(0, 1))) // changes the preferred leader
 	m.must(t, m.target(1, r(1, 2), r(2, 3))) // replaces one replica
@@ -191,10 +191,10 @@ func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 	}
 	m.must(t, &Drain{nodeID(4)})
 	m.converge(t)
-	m.refused(t, Invalid, m.target(1, r(1, 2), r(4, 4)))
+	m.mustReject(t, Invalid, m.target(1, r(1, 2), r(4, 4)))
 }
 
-func TestApply_ReportsThatAreOlderHaveNoEffect(t *testing.T) {
+func TestApply_OutdatedReportsHaveNoEffect(t *testing.T) {
 	m := boot(1, 3)
 	m.join(t, 1)
 	two := []Replica{{nodeID(0), 1, Voter}, {nodeID(1), 2, Learner}}
@@ -204,16 +204,16 @@ func TestApply_ReportsThatAreOlderHaveNoEffect(t *testing.T) {
 	if got := m.Group(1); len(got.Actual) != 2 || got.ActualIndex != 5 || got.NextID != 3 {
 		t.Fatalf("after outdated reports the placement is %+v, want 2 replicas at index 5 and NextID 3", got)
 	}
-	m.refused(t, Invalid, &Report{[]GroupReport{{2, 9, two}}})
-	m.refused(t, Invalid, &Report{[]GroupReport{{1, 9, nil}}})
-	m.refused(t, Invalid, &Report{[]GroupReport{{1, 9, two[1:]}}})
-	m.refused(t, Invalid, &Report{[]GroupReport{{1, 9, []Replica{two[0], two[0]}}}})
-	m.refused(t, Invalid, &Report{[]GroupReport{{1, 9, []Replica{{nodeID(0), 0, Voter}}}}})
+	m.mustReject(t, Invalid, &Report{[]GroupReport{{2, 9, two}}})
+	m.mustReject(t, Invalid, &Report{[]GroupReport{{1, 9, nil}}})
+	m.mustReject(t, Invalid, &Report{[]GroupReport{{1, 9, two[1:]}}})
+	m.mustReject(t, Invalid, &Report{[]GroupReport{{1, 9, []Replica{two[0], two[0]}}}})
+	m.mustReject(t, Invalid, &Report{[]GroupReport{{1, 9, []Replica{{nodeID(0), 0, Voter}}}}})
 }
 
 // The controller cancels a move that the group has already completed. The replica that the group
 // removed may be added again, but only under a new ID.
-func TestApply_ReplicaLeftBehindDoesNotReturnUnderItsID(t *testing.T) {
+func TestApply_RemovedReplicaReturnsWithANewID(t *testing.T) {
 	m := boot(1, 3)
 	m.join(t, 1)
 	r0 := Replica{nodeID(0), 1, Voter}
@@ -237,18 +237,18 @@ func TestApply_ChangesSettings(t *testing.T) {
 	if fmt.Sprint(m.Settings) != "[{a 1} {b 2}]" || m.Setting("b") != "2" || m.Setting("c") != "" {
 		t.Fatalf("the settings are %v, want [{a 1} {b 2}]", m.Settings)
 	}
-	m.refused(t, Invalid, &SetSetting{"", "1"})
-	m.refused(t, Invalid, &SetSetting{"a", strings.Repeat("x", maxSettingValue+1)})
+	m.mustReject(t, Invalid, &SetSetting{"", "1"})
+	m.mustReject(t, Invalid, &SetSetting{"a", strings.Repeat("x", maxSettingValue+1)})
 	for i := range maxSettings - 2 {
 		m.must(t, &SetSetting{fmt.Sprint("key ", i), "1"})
 	}
-	m.refused(t, LimitReached, &SetSetting{"one more", "1"})
+	m.mustReject(t, LimitReached, &SetSetting{"one more", "1"})
 
 	m.must(t, &SetUsers{Document: "user default\n"})
-	m.refused(t, Invalid, &SetUsers{Document: strings.Repeat("x", maxUsersBytes+1)})
+	m.mustReject(t, Invalid, &SetUsers{Document: strings.Repeat("x", maxUsersBytes+1)})
 	m.must(t, &SetReplicas{5})
-	m.refused(t, Invalid, &SetReplicas{0})
-	m.refused(t, Invalid, &SetReplicas{MaxReplicas + 1})
+	m.mustReject(t, Invalid, &SetReplicas{0})
+	m.mustReject(t, Invalid, &SetReplicas{MaxReplicas + 1})
 	m.must(t, &Pause{})
 	m.must(t, &RequestRebalance{})
 	if m.UsersDoc == "" || m.Replicas != 5 || !m.Paused || m.RebalanceMs != m.TimestampMs {
@@ -315,7 +315,7 @@ func mustEncode(id RequestID, op Op) []byte {
 	return command
 }
 
-func TestApply_WhatIsNotUnderstoodHaltsAndChangesNothing(t *testing.T) {
+func TestApply_UnknownCommandFailsAndChangesNothing(t *testing.T) {
 	m := boot(1, 1)
 	m.must(t, &Resume{})
 	const id = `"id":"000000000000000000000000000000ff"`
@@ -347,7 +347,7 @@ func TestApply_WhatIsNotUnderstoodHaltsAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestApply_LogsTimeNeverGoesBack(t *testing.T) {
+func TestApply_LogTimeNeverDecreases(t *testing.T) {
 	m := boot(1, 1)
 	if _, err := m.Apply(1, 5000, mustEncode(m.requestID(), &Pause{})); err != nil {
 		t.Fatal(err)

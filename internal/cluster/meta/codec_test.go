@@ -70,7 +70,7 @@ func TestCodec_EncodingOfAStateIsPinned(t *testing.T) {
 	}
 }
 
-func TestCodec_FormOfACommandIsPinned(t *testing.T) {
+func TestCodec_CommandEncodingIsPinned(t *testing.T) {
 	const want = `{"v":1,"id":"00000000000000010000000000000000","type":"set-targets","args":{"groups":[{"group":1,"revision":2,"actual_index":3,"replicas":[{"node":"9e3779b97f4a7c150000000000000000","id":4,"role":"learner"}]}]}}`
 	got := mustEncode(new(machine).requestID(), &SetTargets{[]GroupTarget{{1, 2, 3, []Replica{{nodeID(0), 4, Learner}}}}})
 	if string(got) != want {
@@ -78,7 +78,7 @@ func TestCodec_FormOfACommandIsPinned(t *testing.T) {
 	}
 }
 
-func TestCodec_DamagedStatesAreRefused(t *testing.T) {
+func TestCodec_CorruptStatesAreRejected(t *testing.T) {
 	encoded := busy(t).Encode()
 	for n := range encoded {
 		if _, err := Decode(encoded[:n]); err == nil {
@@ -106,7 +106,7 @@ func TestCodec_DamagedStatesAreRefused(t *testing.T) {
 	}
 }
 
-func TestCodec_BytesThatAreNotTextDoNotMakeReplicasDiffer(t *testing.T) {
+func TestCodec_InvalidUTF8DoesNotCauseDivergence(t *testing.T) {
 	first := member(0)
 	first.Zone = strings.Repeat("z\xff", maxZone/2)
 	m := boot(1, 3)
@@ -198,7 +198,7 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-func TestCodec_RandomCommandsKeepTheStateInOrder(t *testing.T) {
+func TestCodec_RandomCommandsPreserveInvariants(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		m := boot(rapid.IntRange(1, 4).Draw(t, "partitions"), 3)
 		gone := map[string]bool{}

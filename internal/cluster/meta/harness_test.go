@@ -113,7 +113,7 @@ func (m *machine) must(t tb, op Op) {
 
 // mustReject is like do, but fails the test unless the command is rejected with the given code and
 // leaves the state unchanged. It returns the result's text.
-func (m *machine) refused(t tb, code Code, op Op) (text string) {
+func (m *machine) mustReject(t tb, code Code, op Op) (text string) {
 	t.Helper()
 	before := visiblePart(m.State)
 	r := m.do(t, op)

@@ -28,7 +28,7 @@ type SetLibraries struct {
 
 func (c *SetLibraries) apply(s *State) (bool, Result) {
 	if c.Replayed != s.Standby() {
-		return refuse(Invalid, "a standby accepts function libraries only from its source, and other "+
+		return reject(Invalid, "a standby accepts function libraries only from its source, and other "+
 			"clusters never do")
 	}
 	var revision uint64
@@ -36,7 +36,7 @@ func (c *SetLibraries) apply(s *State) (bool, Result) {
 		revision = s.Libraries.Revision
 	}
 	if c.Seen != revision {
-		return refuse(Stale, "another client has changed the function libraries; try again")
+		return reject(Stale, "another client has changed the function libraries; try again")
 	}
 	l := &Libraries{s.Index, c.Libraries}
 	if r := l.check(); r.Code != OK {

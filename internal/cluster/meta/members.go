@@ -125,18 +125,18 @@ type Join struct {
 
 func (c *Join) apply(s *State) (bool, Result) {
 	if err := c.Node.check(); err != nil {
-		return refuse(Invalid, "%v", err)
+		return reject(Invalid, "%v", err)
 	}
 	switch {
 	case c.Cluster != s.Cluster:
-		return refuse(WrongCluster,
+		return reject(WrongCluster,
 			"this is the cluster %v, but the node belongs to %v: use an empty data directory", s.Cluster, c.Cluster)
 	case c.Partitions != 0 && c.Partitions != s.initialPartitions():
-		return refuse(WrongCluster,
+		return reject(WrongCluster,
 			"this cluster has %d partitions, but the node's data directory has %d: use an empty data directory",
 			s.initialPartitions(), c.Partitions)
 	case s.Tombstoned(c.Node.ID):
-		return refuse(RemovedNode,
+		return reject(RemovedNode,
 			"the node %v was removed from the cluster and cannot rejoin with this ID: use an empty data directory",
 			c.Node.ID)
 	}
@@ -147,10 +147,10 @@ func (c *Join) apply(s *State) (bool, Result) {
 		return false, r
 	}
 	if len(s.Members) >= MaxMembers {
-		return refuse(LimitReached, "the cluster has %d nodes, which is the maximum", len(s.Members))
+		return reject(LimitReached, "the cluster has %d nodes, which is the maximum", len(s.Members))
 	}
 	if len(s.Tombstones) >= maxTombstones {
-		return refuse(LimitReached,
+		return reject(LimitReached,
 			"%d nodes were removed from this cluster, which is the maximum: it accepts no new nodes", len(s.Tombstones))
 	}
 	m := Member{Describe: c.Node, JoinedMs: s.TimestampMs}
@@ -169,7 +169,7 @@ type UpdateMember struct {
 
 func (c *UpdateMember) apply(s *State) (bool, Result) {
 	if err := c.Node.check(); err != nil {
-		return refuse(Invalid, "%v", err)
+		return reject(Invalid, "%v", err)
 	}
 	return s.update(&c.Node)
 }
@@ -232,9 +232,9 @@ func (s *State) mark(id ring.NodeID, boot uint64, down bool) (bool, Result) {
 	m := s.Member(id)
 	switch {
 	case m == nil:
-		return refuse(UnknownNode, "the node %v is not a member of the cluster", id)
+		return reject(UnknownNode, "the node %v is not a member of the cluster", id)
 	case m.Boot != boot:
-		return refuse(Stale, "the node %v has restarted in the meantime", id)
+		return reject(Stale, "the node %v has restarted in the meantime", id)
 	case m.Up() != down:
 		return false, Result{}
 	}
@@ -316,7 +316,7 @@ func (c *Remove) apply(s *State) (bool, Result) {
 		}
 	}
 	if c.Force && m.Up() {
-		return refuse(NotNow,
+		return reject(NotNow,
 			"the node %v is up: remove it without force. If it has just failed, try again in a few seconds", c.Node)
 	}
 	if c.Force {
@@ -354,10 +354,10 @@ func (c *Forget) apply(s *State) (bool, Result) {
 	}
 	m := &s.Members[at]
 	if m.State != Leaving && m.State != Removed {
-		return refuse(NotNow, "the node %v is %v: it is not being removed", c.Node, m.State)
+		return reject(NotNow, "the node %v is %v: it is not being removed", c.Node, m.State)
 	}
 	if what := s.remainingRole(c.Node); what != "" {
-		return refuse(NotNow, "the node %v still has %s", c.Node, what)
+		return reject(NotNow, "the node %v still has %s", c.Node, what)
 	}
 	s.addTombstone(c.Node)
 	s.Members = slices.Delete(slices.Clone(s.Members), at, at+1)

@@ -81,7 +81,7 @@ func (s *State) highestMinimum() int {
 func (s *State) setMinReplicas(value string) (bool, Result) {
 	minimum, _ := strconv.Atoi(value) // an empty value removes the setting
 	if highest := max(s.highestMinimum(), s.MinReplicas()); minimum > highest {
-		return refuse(NotNow, "min-replicas can be at most %d now: raise replicas or add nodes, "+
+		return reject(NotNow, "min-replicas can be at most %d now: raise replicas or add nodes, "+
 			"and wait until every partition has its voters", highest)
 	}
 	wasForming := false

@@ -61,18 +61,18 @@ func TestMinReplicas_RisesWithTheThirdVoter(t *testing.T) {
 	s.grow(3).wantMinReplicas("with three nodes", 2)
 }
 
-func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {
+func TestMinReplicas_BlocksADrainUntilItIsLowered(t *testing.T) {
 	s := grow(t, seeded(1), 3, 4, 3)
 	s.must(t, &Drain{nodeID(2)})
 	for _, op := range []Op{&Drain{nodeID(1)}, &Remove{Node: nodeID(1)}, &Remove{Node: nodeID(1), Force: true}} {
-		if text := s.refused(t, NotNow, op); !strings.HasSuffix(text, "settings min-replicas 1") {
+		if text := s.mustReject(t, NotNow, op); !strings.HasSuffix(text, "settings min-replicas 1") {
 			t.Errorf("%s was rejected with %q, want a hint with the command that lowers the minimum",
 				OpName(op), text)
 		}
 	}
 	s.converged()
-	s.refused(t, NotNow, &ReplaceReplica{Node: nodeID(1), Force: true})
-	s.refused(t, NotNow, &SetSetting{SettingMinReplicas, "3"})
+	s.mustReject(t, NotNow, &ReplaceReplica{Node: nodeID(1), Force: true})
+	s.mustReject(t, NotNow, &SetSetting{SettingMinReplicas, "3"})
 
 	s.must(t, &Undrain{nodeID(2)})
 	s.must(t, &SetSetting{SettingMinReplicas, "1"})
@@ -89,9 +89,9 @@ func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {
 
 // Random failures and operator commands must never leave a partition with fewer voters than
 // min-replicas, because it would then reject writes.
-func TestMinReplicas_NoHistoryOfChangesStopsWrites(t *testing.T) {
+func TestMinReplicas_RandomChangesNeverBlockWrites(t *testing.T) {
 	for seed := range *seeds / 3 {
-		t := labelled{t, fmt.Sprintf("seed %d: ", seed)}
+		t := labeled{t, fmt.Sprintf("seed %d: ", seed)}
 		draw := seeded(uint64(seed))
 		s := grow(t, draw, 1+draw(4), 1+draw(6), 1+draw(5))
 		s.rules.Auto = draw(2) == 0
@@ -114,7 +114,7 @@ func TestMinReplicas_NoHistoryOfChangesStopsWrites(t *testing.T) {
 
 // joinSuccessor stops node 2 and joins a new node at the same address. It returns the new node's
 // description.
-func (s *sim) succeed() Describe {
+func (s *sim) joinSuccessor() Describe {
 	old := describe(2)
 	successor := describe(s.next)
 	successor.Addr = old.Addr
@@ -128,7 +128,7 @@ func (s *sim) succeed() Describe {
 	return successor
 }
 
-func TestPlan_NewNodeTakesThePlaceOfTheMemberThatHadItsAddress(t *testing.T) {
+func TestPlan_NewNodeReplacesDownMemberAtSameAddress(t *testing.T) {
 	s := grow(t, seeded(1), 3, 4, 3)
 	s.check = func() {
 		for group, g := range s.groups {
@@ -137,7 +137,7 @@ func TestPlan_NewNodeTakesThePlaceOfTheMemberThatHadItsAddress(t *testing.T) {
 			}
 		}
 	}
-	successor := s.succeed()
+	successor := s.joinSuccessor()
 	s.run(200)
 	if s.Member(nodeID(2)) != nil || !onNode(votersOf(s.Meta.Actual), successor.ID) {
 		t.Fatalf("the members are %v, and the meta group is %v; want the successor instead of node 2",
@@ -145,10 +145,10 @@ func TestPlan_NewNodeTakesThePlaceOfTheMemberThatHadItsAddress(t *testing.T) {
 	}
 }
 
-func TestPlan_MemberKeepsItsVotesIfItAnswersOrHasOnlySwappedAddresses(t *testing.T) {
-	answers := grow(t, seeded(1), 3, 1, 3)
-	answers.succeed()
-	answers.up[nodeID(2)] = true
+func TestPlan_MemberIsKeptIfItRespondsOrAddressesWereSwapped(t *testing.T) {
+	responds := grow(t, seeded(1), 3, 1, 3)
+	responds.joinSuccessor()
+	responds.up[nodeID(2)] = true
 
 	swapped := grow(t, seeded(1), 4, 1, 4)
 	swapped.graceMs = 600_000_000
@@ -158,7 +158,7 @@ func TestPlan_MemberKeepsItsVotesIfItAnswersOrHasOnlySwappedAddresses(t *testing
 	moved.PeerAddr = describe(2).PeerAddr
 	swapped.must(t, &UpdateMember{moved})
 
-	for name, s := range map[string]*sim{"it responds": answers, "an older member has its address": swapped} {
+	for name, s := range map[string]*sim{"it responds": responds, "an older member has its address": swapped} {
 		s.run(200)
 		if !onNode(s.Placements[0].Actual, nodeID(2)) || s.Tombstoned(nodeID(2)) {
 			t.Errorf("node 2 was replaced although %s", name)

@@ -9,7 +9,7 @@ import (
 // The meta group's leader restarts at a new address before anyone notices that it was gone. Its
 // update is rejected while its previous run is still marked as up, and as the leader it is the only
 // node that can mark that run as down. It must do so, and then succeed in updating its address.
-func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testing.T) {
+func TestAddress_MetaLeaderCanRestartAtANewAddress(t *testing.T) {
 	was := Describe{ID: ring.NodeID{1}, Addr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2", Boot: 1}
 	m := Member{Describe: was}
 	s := Bootstrap(ring.NodeID{9}, m, 2, 3)

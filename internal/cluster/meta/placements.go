@@ -23,38 +23,38 @@ type GroupTarget struct {
 
 func (c *SetTargets) apply(s *State) (bool, Result) {
 	changed := false
-	var refusals []Result
+	var rejections []Result
 	for i := range c.Groups {
 		groupChanged, r := s.setTarget(&c.Groups[i])
 		changed = changed || groupChanged
 		if r.Code != OK {
-			refusals = append(refusals, r)
+			rejections = append(rejections, r)
 		}
 	}
-	switch len(refusals) {
+	switch len(rejections) {
 	case 0:
 		return changed, Result{}
 	case len(c.Groups):
-		return changed, refusals[0]
+		return changed, rejections[0]
 	}
 	return changed, newResult(OK, "%d of %d groups were not changed; first reason: %s",
-		len(refusals), len(c.Groups), refusals[0].Text)
+		len(rejections), len(c.Groups), rejections[0].Text)
 }
 
 func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 	pl := s.Group(t.Group)
 	if pl == nil {
-		return refuse(Invalid, "there is no group %d", t.Group)
+		return reject(Invalid, "there is no group %d", t.Group)
 	}
 	if t.Group > 0 && (pl.AwaitsSplit() || s.HasReservedSplit(int(t.Group-1))) {
-		return refuse(NotNow, "partition %d is being split", t.Group-1)
+		return reject(NotNow, "partition %d is being split", t.Group-1)
 	}
 	if t.Revision != pl.Revision || t.ActualIndex != pl.ActualIndex {
-		return refuse(Stale, "group %d has changed in the meantime", t.Group)
+		return reject(Stale, "group %d has changed in the meantime", t.Group)
 	}
 	next, err := s.checkTarget(t, pl)
 	if err != nil {
-		return refuse(Invalid, "group %d: %v", t.Group, err)
+		return reject(Invalid, "group %d: %v", t.Group, err)
 	}
 	if slices.Equal(t.Replicas, pl.Target) {
 		return false, Result{}
@@ -147,20 +147,20 @@ type GroupReport struct {
 func (c *Report) apply(s *State) (bool, Result) {
 	for _, g := range c.Groups {
 		if s.Group(g.Group) == nil {
-			return refuse(Invalid, "there is no group %d", g.Group)
+			return reject(Invalid, "there is no group %d", g.Group)
 		}
 		limit := maxActual
 		if g.Group == 0 {
 			limit = MaxMembers
 		}
 		if len(votersOf(g.Replicas)) == 0 || len(g.Replicas) > limit {
-			return refuse(Invalid,
+			return reject(Invalid,
 				"group %d: a configuration must have 1 to %d replicas and at least one voter", g.Group, limit)
 		}
 		for i, r := range g.Replicas {
 			valid := r.ID != 0 && r.ID < 1<<63 && r.Role <= Learner
 			if !valid || hasID(g.Replicas[:i], r.ID) {
-				return refuse(Invalid, "group %d: replica %d is invalid or listed twice", g.Group, r.ID)
+				return reject(Invalid, "group %d: replica %d is invalid or listed twice", g.Group, r.ID)
 			}
 		}
 	}

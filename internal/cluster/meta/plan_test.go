@@ -59,7 +59,7 @@ func TestPlan_NodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 	}
 }
 
-func TestPlan_WhatIsStillToMoveIsCounted(t *testing.T) {
+func TestPlan_WaitingCountsQueuedMoves(t *testing.T) {
 	s := growInOneZone(t, 3, 24, 3)
 	if n := Waiting(s.State); n != 0 {
 		t.Fatalf("Waiting() in a balanced cluster = %d, want 0", n)
@@ -96,7 +96,7 @@ func TestPlan_NodeThatIsRemovedIsEmptiedAndThenForgotten(t *testing.T) {
 		t.Fatalf("removing a node with %d replicas created %d new replicas, want at most 2 extra",
 			holds[leaves], s.created)
 	}
-	s.refused(t, RemovedNode, &Join{Cluster: testCluster, Node: describe(2)})
+	s.mustReject(t, RemovedNode, &Join{Cluster: testCluster, Node: describe(2)})
 }
 
 func TestPlan_NodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
@@ -127,7 +127,7 @@ func TestPlan_NodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
 	}
 }
 
-func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
+func TestPlan_DeadNodeIsReplacedOnlyAfterTheGracePeriod(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 600_000
 	id := nodeID(3)
@@ -156,7 +156,7 @@ func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 
 // The leader's wall clock jumps forward, or is ahead of the previous leader's clock. A node that
 // has only just gone down must not be declared dead as a result.
-func TestPlan_ClockJumpForwardMakesNoNodeDead(t *testing.T) {
+func TestPlan_ClockJumpDoesNotShortenTheGracePeriod(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 600_000
 	s.up[nodeID(3)] = false
@@ -205,7 +205,7 @@ func TestPlan_ForcedRemovalReplacesImmediatelyEvenWhenPaused(t *testing.T) {
 	}
 }
 
-func TestPlan_PausedNothingMoves(t *testing.T) {
+func TestPlan_NothingMovesWhilePaused(t *testing.T) {
 	s := grow(t, seeded(1), 4, 8, 3)
 	s.must(t, &Pause{})
 	s.joinNext()
@@ -223,10 +223,10 @@ func TestPlan_PausedNothingMoves(t *testing.T) {
 
 // As long as only one node is down at a time, no sequence of joins, drains and removals may leave a
 // group without a live majority.
-func TestController_NeverCostsAGroupItsMajority(t *testing.T) {
+func TestController_NeverMakesAGroupLoseItsMajority(t *testing.T) {
 	for seed := range suite.Size(8, 40) {
 		draw := seeded(uint64(seed))
-		s := grow(labelled{t, fmt.Sprintf("seed %d: ", seed)}, draw, 4+draw(3), 1+draw(10), 3)
+		s := grow(labeled{t, fmt.Sprintf("seed %d: ", seed)}, draw, 4+draw(3), 1+draw(10), 3)
 		down := ring.NodeID{}
 		for range 60 {
 			id := s.Members[draw(len(s.Members))].ID
@@ -310,7 +310,7 @@ func TestPlan_PartitionWithoutALiveMajorityIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestPlan_NoMoreMovesAtATimeThanAllowed(t *testing.T) {
+func TestPlan_RespectsMaxMoves(t *testing.T) {
 	for _, limit := range []int{1, 2, 7} {
 		s := grow(t, seeded(1), 3, 20, 3)
 		s.moves = limit
@@ -361,7 +361,7 @@ func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 	}
 }
 
-func TestController_KeepsTrackOfWhoIsUp(t *testing.T) {
+func TestController_MarksNodesDownAndUp(t *testing.T) {
 	s := grow(t, seeded(1), 3, 1, 3)
 	v := s.view()
 	if d := Plan(s.State, v); len(d.Commands) != 0 {
@@ -398,7 +398,7 @@ func TestPlan_IsAFunctionOfItsArguments(t *testing.T) {
 	}
 }
 
-func TestPlan_MovesShowHowFarTheyAre(t *testing.T) {
+func TestPlan_MovesReportTheirProgress(t *testing.T) {
 	m := boot(2, 2)
 	m.join(t, 1)
 	m.converge(t)
@@ -478,7 +478,7 @@ func TestPlan_BalanceWaitsUntilAllReplicasOfAPartitionAreUp(t *testing.T) {
 }
 
 // A move must be canceled if its destination node dies or is itself drained.
-func TestPlan_MoveThatHasBecomePointlessIsTakenBack(t *testing.T) {
+func TestPlan_ObsoleteMoveIsCanceled(t *testing.T) {
 	for name, happens := range map[string]func(s *sim, to ring.NodeID){
 		"dead":    func(s *sim, to ring.NodeID) { s.up[to] = false; s.nowMs += s.graceMs },
 		"drained": func(s *sim, to ring.NodeID) { s.must(t, &Drain{to}) },
@@ -524,7 +524,7 @@ func TestPlan_DeadVoterOfTheMetaGroupIsReplacedBeforeItGrows(t *testing.T) {
 	t.Fatal("Plan() did not change the meta group's voters, want the dead voter replaced")
 }
 
-func TestPlan_WhatHealsComesBeforeWhatTidies(t *testing.T) {
+func TestPlan_RepairsComeBeforeOtherMoves(t *testing.T) {
 	s := growInOneZone(t, 4, 12, 3)
 	s.moves = 1
 	gone := nodeID(2)

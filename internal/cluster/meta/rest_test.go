@@ -9,7 +9,7 @@ import (
 // While the controller waits for a node that is down, it must not keep changing the state, even if
 // the placement is not ideal. A preferred leader that changed on every pass would keep the whole
 // cluster busy.
-func TestController_IsAtRestWhileItWaits(t *testing.T) {
+func TestController_IsStableWhileANodeIsDown(t *testing.T) {
 	for nodes := 3; nodes <= suite.Size(4, 6); nodes++ {
 		for down := range nodes {
 			s := growInOneZone(t, nodes, 24, 3)

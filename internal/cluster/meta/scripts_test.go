@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-func TestAddScript_DropsTheOldestScriptsAtTheLimit(t *testing.T) {
+func TestAddScript_EvictsTheOldestScriptsAtTheLimit(t *testing.T) {
 	for _, c := range []struct{ bytes, added, kept int }{
 		{bytes: MaxScriptBytes, added: 5, kept: 3},
 		{bytes: 1, added: 4100, kept: maxScriptsBytes / minScriptBytes},

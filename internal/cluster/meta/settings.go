@@ -35,10 +35,10 @@ type SetSetting struct {
 
 func (c *SetSetting) apply(s *State) (bool, Result) {
 	if c.Key == "" || !validText(c.Key, maxSettingKey) {
-		return refuse(Invalid, "the setting name %.32q must be 1 to %d bytes of text", c.Key, maxSettingKey)
+		return reject(Invalid, "the setting name %.32q must be 1 to %d bytes of text", c.Key, maxSettingKey)
 	}
 	if len(c.Value) > maxSettingValue || !utf8.ValidString(c.Value) {
-		return refuse(Invalid, "the value of %s must be text of at most %d bytes", c.Key, maxSettingValue)
+		return reject(Invalid, "the value of %s must be text of at most %d bytes", c.Key, maxSettingValue)
 	}
 	if c.Key == SettingMinReplicas {
 		return s.setMinReplicas(c.Value)
@@ -60,7 +60,7 @@ func (s *State) set(key, value string) (bool, Result) {
 	case found:
 		settings[at].Value = value
 	case len(settings) >= maxSettings:
-		return refuse(LimitReached, "there are %d settings, which is the maximum", len(settings))
+		return reject(LimitReached, "there are %d settings, which is the maximum", len(settings))
 	default:
 		settings = slices.Insert(settings, at, Setting{key, value})
 	}
@@ -135,10 +135,10 @@ type SetUsers struct {
 
 func (c *SetUsers) apply(s *State) (bool, Result) {
 	if len(c.Document) > maxUsersBytes || !utf8.ValidString(c.Document) {
-		return refuse(Invalid, "the users document must be text of at most %d bytes", maxUsersBytes)
+		return reject(Invalid, "the users document must be text of at most %d bytes", maxUsersBytes)
 	}
 	if c.Seen != s.UsersRevision {
-		return refuse(Stale, "another client has changed the users; try again")
+		return reject(Stale, "another client has changed the users; try again")
 	}
 	s.UsersDoc = c.Document
 	s.UsersRevision++
@@ -152,7 +152,7 @@ type SetReplicas struct {
 
 func (c *SetReplicas) apply(s *State) (bool, Result) {
 	if c.Replicas < 1 || c.Replicas > MaxReplicas {
-		return refuse(Invalid, "%d replicas: a partition must have 1 to %d", c.Replicas, MaxReplicas)
+		return reject(Invalid, "%d replicas: a partition must have 1 to %d", c.Replicas, MaxReplicas)
 	}
 	changed := s.Replicas != c.Replicas
 	s.Replicas = c.Replicas

@@ -261,12 +261,12 @@ func (s *sim) checkConverged() {
 	for i := range s.Placements {
 		present[i] = nodesOf(s.Placements[i].Target)
 	}
-	for i, wish := range ring.Place(members, len(present), s.Replicas, present) {
+	for i, desired := range ring.Place(members, len(present), s.Replicas, present) {
 		if s.together { // checkTogether verifies the order
-			slices.SortFunc(wish, func(a, b ring.NodeID) int { return rankIn(present[i], a) - rankIn(present[i], b) })
+			slices.SortFunc(desired, func(a, b ring.NodeID) int { return rankIn(present[i], a) - rankIn(present[i], b) })
 		}
-		if !slices.Equal(wish, present[i]) {
-			s.t.Fatalf("partition %d is on %v, want %v", i, present[i], wish)
+		if !slices.Equal(desired, present[i]) {
+			s.t.Fatalf("partition %d is on %v, want %v", i, present[i], desired)
 		}
 	}
 	voting := votersOf(s.Meta.Target)
@@ -336,17 +336,17 @@ func seeded(seed uint64) func(n int) int {
 
 var seeds = flag.Int("seeds", suite.Size(30, 150), "number of random cluster histories to simulate")
 
-func TestController_ClusterComesToRestAfterAnything(t *testing.T) {
+func TestController_ConvergesAfterRandomEvents(t *testing.T) {
 	for seed := range *seeds {
-		anything(labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed)))
+		runRandomHistory(labeled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed)))
 	}
 }
 
 // Nodes fail, stay down for longer than replace-after, and come back, without any operator action.
 // No group may lose a voter along the way.
-func TestController_NeverTakesAVoteWithoutGivingItToAnotherNode(t *testing.T) {
+func TestController_NeverRemovesAVoterWithoutAReplacement(t *testing.T) {
 	for seed := range *seeds {
-		t := labelled{t, fmt.Sprintf("seed %d: ", seed)}
+		t := labeled{t, fmt.Sprintf("seed %d: ", seed)}
 		draw := seeded(uint64(seed))
 		s := grow(t, draw, 2+draw(6), 1+draw(6), 1+draw(5))
 		var before []int
@@ -373,18 +373,18 @@ func TestController_NeverTakesAVoteWithoutGivingItToAnotherNode(t *testing.T) {
 }
 
 // labeled prefixes fatal failure messages with a label, to show which seed failed.
-type labelled struct {
+type labeled struct {
 	*testing.T
 	label string
 }
 
-func (l labelled) Fatalf(format string, args ...any) {
+func (l labeled) Fatalf(format string, args ...any) {
 	l.Helper()
 	l.T.Fatalf(l.label+format, args...)
 }
 
 // runRandomHistory subjects a cluster to random events, and checks that it converges afterward.
-func anything(t tb, draw func(int) int) {
+func runRandomHistory(t tb, draw func(int) int) {
 	s := newSim(t, draw, 1+draw(12), 1+draw(5))
 	s.rules.Auto = draw(2) == 0
 	for range draw(80) {

@@ -30,22 +30,22 @@ type Split struct {
 func (c *Split) apply(s *State) (bool, Result) {
 	into := len(s.Placements)
 	if c.Partition < 0 || c.Partition >= into {
-		return refuse(Invalid, "there is no partition %d", c.Partition)
+		return reject(Invalid, "there is no partition %d", c.Partition)
 	}
 	from := &s.Placements[c.Partition]
 	if !from.Converged() || s.HasReservedSplit(c.Partition) {
-		return refuse(NotNow,
+		return reject(NotNow,
 			"partition %d is moving or being split: try again when that has finished", c.Partition)
 	}
 	if len(from.Target) < minSplitReplicas {
-		return refuse(NotNow, "partition %d has a single replica: it needs at least two to be split", c.Partition)
+		return reject(NotNow, "partition %d has a single replica: it needs at least two to be split", c.Partition)
 	}
 	if into >= s.MaxPartitions() {
-		return refuse(LimitReached, "a cluster that began with %d partitions can have at most %d",
+		return reject(LimitReached, "a cluster that began with %d partitions can have at most %d",
 			s.initialPartitions(), into)
 	}
 	if first, last := s.slots(true).Range(c.Partition); c.At <= first || c.At > last {
-		return refuse(Invalid, "partition %d has the slots %d to %d and cannot be split at %d",
+		return reject(Invalid, "partition %d has the slots %d to %d and cannot be split at %d",
 			c.Partition, first, last, c.At)
 	}
 	s.Placements = append(slices.Clip(s.Placements), Placement{

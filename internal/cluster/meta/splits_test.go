@@ -30,10 +30,10 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	if got := m.Slots(); got.Len() != 3 || got.OfSlot(last) != 1 {
 		t.Fatal("Slots() changed before the split completed")
 	}
-	m.refused(t, NotNow, &Split{1, first + 1})
-	m.refused(t, NotNow, &Split{3, last})
+	m.mustReject(t, NotNow, &Split{1, first + 1})
+	m.mustReject(t, NotNow, &Split{3, last})
 	for _, g := range []uint64{2, 4} {
-		m.refused(t, NotNow, m.target(g, append(slices.Clone(m.Placements[3].Target), Replica{nodeID(2), 3, Voter})...))
+		m.mustReject(t, NotNow, m.target(g, append(slices.Clone(m.Placements[3].Target), Replica{nodeID(2), 3, Voter})...))
 	}
 	if moves := Moves(m.State); len(moves) != 0 {
 		t.Errorf("Moves() during a split = %+v, want none", moves)
@@ -50,7 +50,7 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 
 // Replacing a corrupt replica does not require a new target, so it can happen while a split is
 // reserved. The new partition's target must then adopt the replacement's ID.
-func TestSplit_TargetTakesTheIdsWithWhichThePartitionBegins(t *testing.T) {
+func TestSplit_TargetAdoptsTheInitialReplicaIDs(t *testing.T) {
 	m := replicated(t, 1)
 	m.must(t, &Split{0, 8000})
 	begun := slices.Clone(m.Placements[0].Actual)
@@ -61,19 +61,19 @@ func TestSplit_TargetTakesTheIdsWithWhichThePartitionBegins(t *testing.T) {
 	}
 }
 
-func TestSplit_ThatDoesNotFitIsRefused(t *testing.T) {
+func TestSplit_RejectsInvalidRequests(t *testing.T) {
 	m := replicated(t, 3)
 	first, last := m.Slots().Range(1)
 	for _, c := range []Split{{-1, 5}, {3, 5}, {1, first}, {1, last + 1}, {1, 0}} {
-		m.refused(t, Invalid, &c)
+		m.mustReject(t, Invalid, &c)
 	}
 	m.must(t, m.target(2, m.Placements[1].Target[0]))
-	m.refused(t, NotNow, &Split{1, last}) // the partition is moving
+	m.mustReject(t, NotNow, &Split{1, last}) // the partition is moving
 	m.converge(t)
-	m.refused(t, NotNow, &Split{1, last}) // the partition has only one replica
+	m.mustReject(t, NotNow, &Split{1, last}) // the partition has only one replica
 	m = replicated(t, 1)
 	m.Placements = slices.Repeat(m.Placements, ring.MaxPartitions)
-	m.refused(t, LimitReached, &Split{0, 1})
+	m.mustReject(t, LimitReached, &Split{0, 1})
 }
 
 // The controller must not move a partition's replicas while it is being split, and must resume

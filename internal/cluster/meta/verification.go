@@ -81,11 +81,11 @@ type RecordHashes struct {
 
 func (c *RecordHashes) apply(s *State) (bool, Result) {
 	if c.Partition < 0 || c.Partition >= len(s.Placements) || len(c.Hashes) > maxActual {
-		return refuse(Invalid, "there is no partition %d with %d replicas", c.Partition, len(c.Hashes))
+		return reject(Invalid, "there is no partition %d with %d replicas", c.Partition, len(c.Hashes))
 	}
 	pl := &s.Placements[c.Partition]
 	if c.SeenMs != pl.Verification.TimeMs {
-		return refuse(Stale, "partition %d has a newer result", c.Partition)
+		return reject(Stale, "partition %d has a newer result", c.Partition)
 	}
 	v := Verification{Round: c.Round, TimeMs: c.TimeMs, Index: c.Index, Hashes: c.Hashes}
 	majority, hasMajority, differ := tally(c.Hashes)
@@ -144,12 +144,12 @@ type ReplaceReplica struct {
 
 func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 	if c.Partition < 0 || c.Partition >= len(s.Placements) {
-		return refuse(Invalid, "there is no partition %d", c.Partition)
+		return reject(Invalid, "there is no partition %d", c.Partition)
 	}
 	pl := &s.Placements[c.Partition]
 	at := indexOnNode(pl.Actual, c.Node)
 	if at < 0 {
-		return refuse(Invalid, "node %v has no replica of partition %d", c.Node, c.Partition)
+		return reject(Invalid, "node %v has no replica of partition %d", c.Node, c.Partition)
 	}
 	id := pl.Actual[at].ID
 	replacing := hasID(pl.Actual, pl.Replace)
@@ -158,14 +158,14 @@ func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 	case id == pl.Replace:
 		return false, Result{}
 	case len(pl.Actual) == 1:
-		return refuse(Invalid, "partition %d has no other replica to copy from", c.Partition)
+		return reject(Invalid, "partition %d has no other replica to copy from", c.Partition)
 	case len(pl.Actual) <= s.MinReplicas():
-		return refuse(NotNow, "partition %d would reject writes until the copy is complete: lower min-replicas first",
+		return reject(NotNow, "partition %d would reject writes until the copy is complete: lower min-replicas first",
 			c.Partition)
 	case replacing || !pl.Converged() || s.HasReservedSplit(c.Partition):
-		return refuse(NotNow, "the replicas of partition %d are changing: try again later", c.Partition)
+		return reject(NotNow, "the replicas of partition %d are changing: try again later", c.Partition)
 	case !agreed && !c.Force:
-		return refuse(Invalid, "no majority of partition %d differs from the replica on node %v. "+
+		return reject(Invalid, "no majority of partition %d differs from the replica on node %v. "+
 			"To replace it anyway, use --force", c.Partition, c.Node)
 	}
 	pl.Replace = id

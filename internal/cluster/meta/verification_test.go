@@ -22,7 +22,7 @@ func withReplicas(t *testing.T, count int) *machine {
 
 // hashes returns a RecordHashes command with one letter per replica, which serves as that replica's
 // hash. A "-" stands for a replica that did not respond, and a capital letter for a learner.
-func (m *machine) answers(letters string) *RecordHashes {
+func (m *machine) hashes(letters string) *RecordHashes {
 	pl := &m.Placements[0]
 	c := &RecordHashes{SeenMs: pl.Verification.TimeMs, TimeMs: pl.Verification.TimeMs + 1}
 	for i, letter := range strings.ToLower(letters) {
@@ -38,7 +38,7 @@ func (m *machine) answers(letters string) *RecordHashes {
 	return c
 }
 
-func TestRecordHashes_KeepsASuspectUntilAMajorityAgreesWithIt(t *testing.T) {
+func TestRecordHashes_ReplicaStaysDivergentUntilAMajorityAgrees(t *testing.T) {
 	for _, c := range []struct {
 		comparisons string
 		suspects    []uint64
@@ -67,7 +67,7 @@ func TestRecordHashes_KeepsASuspectUntilAMajorityAgreesWithIt(t *testing.T) {
 		comparisons := strings.Fields(c.comparisons)
 		m := withReplicas(t, len(comparisons[0]))
 		for _, letters := range comparisons {
-			m.must(t, m.answers(letters))
+			m.must(t, m.hashes(letters))
 		}
 		restored, err := Decode(m.Encode())
 		if err != nil {
@@ -81,26 +81,26 @@ func TestRecordHashes_KeepsASuspectUntilAMajorityAgreesWithIt(t *testing.T) {
 	}
 }
 
-func TestRecordHashes_OfAFormerCoordinatorCannotClearADifference(t *testing.T) {
+func TestRecordHashes_StaleResultCannotClearADivergence(t *testing.T) {
 	m := withReplicas(t, 3)
-	late := m.answers("aaa")
-	m.must(t, m.answers("aab"))
-	m.refused(t, Stale, late)
-	m.refused(t, Invalid, &RecordHashes{Partition: 1})
+	late := m.hashes("aaa")
+	m.must(t, m.hashes("aab"))
+	m.mustReject(t, Stale, late)
+	m.mustReject(t, Invalid, &RecordHashes{Partition: 1})
 }
 
 func TestReplaceReplica_NeedsAMajorityAgainstItOrForce(t *testing.T) {
 	m := withReplicas(t, 3)
-	m.refused(t, Invalid, &ReplaceReplica{Node: nodeID(2)})
-	m.must(t, m.answers("abc"))
-	m.refused(t, Invalid, &ReplaceReplica{Node: nodeID(2)})
-	m.must(t, m.answers("aab"))
-	m.refused(t, Invalid, &ReplaceReplica{Node: nodeID(1)})
-	m.refused(t, Invalid, &ReplaceReplica{Node: nodeID(7), Force: true})
-	m.refused(t, Invalid, &ReplaceReplica{Partition: 1, Node: nodeID(2)})
+	m.mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(2)})
+	m.must(t, m.hashes("abc"))
+	m.mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(2)})
+	m.must(t, m.hashes("aab"))
+	m.mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(1)})
+	m.mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(7), Force: true})
+	m.mustReject(t, Invalid, &ReplaceReplica{Partition: 1, Node: nodeID(2)})
 	m.must(t, &ReplaceReplica{Node: nodeID(2)})
 	m.must(t, &ReplaceReplica{Node: nodeID(2)})
-	m.refused(t, NotNow, &ReplaceReplica{Node: nodeID(1), Force: true})
+	m.mustReject(t, NotNow, &ReplaceReplica{Node: nodeID(1), Force: true})
 
 	m.must(t, &Report{Groups: []GroupReport{{Group: 1, Index: 9, Replicas: m.Placements[0].Actual[:2]}}})
 	if suspects := m.Placements[0].Suspects(); len(suspects) > 0 {
@@ -109,5 +109,5 @@ func TestReplaceReplica_NeedsAMajorityAgainstItOrForce(t *testing.T) {
 	m.converge(t)
 	m.must(t, &ReplaceReplica{Node: nodeID(1), Force: true})
 
-	withReplicas(t, 1).refused(t, Invalid, &ReplaceReplica{Node: nodeID(0), Force: true})
+	withReplicas(t, 1).mustReject(t, Invalid, &ReplaceReplica{Node: nodeID(0), Force: true})
 }

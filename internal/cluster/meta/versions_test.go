@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-func TestNewOps_EachOpThatRelease030LacksHasAVersion(t *testing.T) {
+func TestNewOps_OpsAddedAfterRelease030HaveAVersion(t *testing.T) {
 	// These are the ops in release 0.3.0. Old logs may contain any of them, so none may ever be
 	// removed.
 	released := strings.Fields(`add-script drain flush-scripts forget join mark-down mark-up pause

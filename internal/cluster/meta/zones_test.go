@@ -27,7 +27,7 @@ func (s *sim) checkZones() {
 
 func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
 	for seed := range suite.Size(2, 20) {
-		s := grow(labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed)), 3, 1, 3)
+		s := grow(labeled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed)), 3, 1, 3)
 		s.rules.Auto = true
 		s.check = s.checkZones
 		s.grow(6 + 3*(seed%2))

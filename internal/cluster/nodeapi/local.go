@@ -14,7 +14,7 @@ import (
 
 // IsolatedAfter is how long a node or router must be without a working leader before it is
 // considered isolated. It allows enough time for several elections.
-const CutOffAfter = 5 * time.Second
+const IsolatedAfter = 5 * time.Second
 
 // Local provides access to the node running in this process. In a process without a node, such as a
 // router, all fields are nil. Local's own methods are safe to call in either case.
@@ -190,7 +190,7 @@ type Admin interface {
 	Execute(ctx context.Context, request []byte) (reply []byte, err error)
 	// RecordFlush records which user and client address issued a flush or swap command. It does not
 	// block.
-	NoteFlush(command, user, client string)
+	RecordFlush(command, user, client string)
 }
 
 // Snapshots writes snapshots of the node's data. On an in-memory node, its methods return

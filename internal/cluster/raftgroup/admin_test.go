@@ -18,7 +18,7 @@ type admin struct {
 
 // poll records the leader's configuration once it is sealed, and randomly deletes unwanted
 // replicas.
-func (a *admin) look() {
+func (a *admin) poll() {
 	l := a.w.leader()
 	if l == nil {
 		return

@@ -32,22 +32,22 @@ import (
 // CommittedBatch is a run of consecutive committed entries from one group that are ready to be
 // applied, together with their waiters. Obtain a batch from Host.NextBatch, call Apply, and return
 // it with Host.Applied.
-type Batch struct {
+type CommittedBatch struct {
 	r       *replica // used only by the host
 	machine Machine
 	entries []*raftpb.Entry
 	waiters []Waiter // parallel to entries; nil for an entry without a waiter
 
 	// Apply stores its outcome in these fields.
-	applied, refused uint64 // only entries with a waiter are counted
-	err              error
+	applied, rejected uint64 // only entries with a waiter are counted
+	err               error
 }
 
 // applyQueue holds a group's committed entries until they are applied.
 type applyQueue struct {
 	messages fifo.Queue[*raftpb.Message] // messages that Raft addressed to its apply thread
 	done     int                         // number of applied entries in the first message
-	batch    Batch
+	batch    CommittedBatch
 	// handedOut is set while the group is queued in Host.batches or the caller is applying its
 	// batch.
 	handedOut bool
@@ -163,7 +163,7 @@ func (l *Loop) takeOver() {
 
 // NextBatch returns the next batch of committed entries, or nil if there is none. The caller must
 // call Apply on the batch and then pass it to Applied.
-func (h *Host) NextBatch() *Batch {
+func (h *Host) NextBatch() *CommittedBatch {
 	for h.HasBatch() {
 		if r := h.batches.Pop(); h.replicas[r.group] == r {
 			rest := r.unapplied.remaining()
@@ -176,9 +176,9 @@ func (h *Host) NextBatch() *Batch {
 // HasBatch reports whether NextBatch might return a batch.
 func (h *Host) HasBatch() bool { return h.batches.Len() > 0 }
 
-func (r *replica) beginBatch(entries []*raftpb.Entry) *Batch {
+func (r *replica) beginBatch(entries []*raftpb.Entry) *CommittedBatch {
 	b := &r.unapplied.batch
-	*b = Batch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0]}
+	*b = CommittedBatch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0]}
 	for _, e := range entries {
 		b.waiters = append(b.waiters, r.proposals.take(e.GetIndex(), e.GetTerm()))
 	}
@@ -186,7 +186,7 @@ func (r *replica) beginBatch(entries []*raftpb.Entry) *Batch {
 }
 
 // Apply applies the entries to the group's Machine and notifies their waiters.
-func (b *Batch) Apply() {
+func (b *CommittedBatch) Apply() {
 	for i, e := range b.entries {
 		if err := b.applyEntry(e, b.waiters[i]); err != nil {
 			b.err = fmt.Errorf("index %d: %w", e.GetIndex(), err)
@@ -196,20 +196,20 @@ func (b *Batch) Apply() {
 	}
 }
 
-func (b *Batch) applyEntry(e *raftpb.Entry, w Waiter) error {
+func (b *CommittedBatch) applyEntry(e *raftpb.Entry, w Waiter) error {
 	if recordType(e) == RecordEmpty {
 		b.machine.Advance(e.GetIndex(), e.GetTerm(), nil)
 		return nil
 	}
 	err := b.machine.Apply(e.GetIndex(), e.GetTerm(), e.Data, w)
-	_, refused := err.(RefusedError)
+	_, rejected := err.(RejectedError)
 	switch {
-	case err != nil && !refused:
+	case err != nil && !rejected:
 		return err
 	case w == nil:
 	case err != nil:
-		b.refused++
-		w.Failed(b.machine.Refusal(err))
+		b.rejected++
+		w.Failed(b.machine.ClientError(err))
 	default:
 		b.applied++
 		w.Done()
@@ -219,17 +219,17 @@ func (b *Batch) applyEntry(e *raftpb.Entry, w Waiter) error {
 
 // abandon fails the waiters of committed entries that this replica cannot apply. They receive
 // ErrUnknown, because other replicas may still apply the entries.
-func (b *Batch) abandon(waiters []Waiter) {
+func (b *CommittedBatch) abandon(waiters []Waiter) {
 	for _, w := range waiters {
 		if w != nil {
-			w.Failed(b.machine.Refusal(ErrUnknown))
+			w.Failed(b.machine.ClientError(ErrUnknown))
 		}
 	}
 }
 
 // Applied completes a batch after its Apply method has returned. The caller must call Work next, or
 // stop using the host if Applied returns an error.
-func (h *Host) Applied(b *Batch) error {
+func (h *Host) Applied(b *CommittedBatch) error {
 	r := b.r
 	r.unapplied.handedOut = false
 	r.markDirty()
@@ -242,7 +242,7 @@ func (r *replica) endBatch() error {
 	b.entries = nil
 	clear(b.waiters)
 	r.host.counters.Applied += b.applied
-	r.host.counters.Refused += b.refused
+	r.host.counters.Rejected += b.rejected
 	if b.err != nil {
 		return fmt.Errorf("group %d, %w", r.group, b.err)
 	}

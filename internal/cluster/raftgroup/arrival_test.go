@@ -9,11 +9,11 @@ import (
 
 // A snapshot that covers a pending proposal's index may or may not include that proposal, so the
 // outcome must be unknown.
-func TestSnapshot_ProposalHiddenInASnapshotIsUnknown(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestSnapshot_CoveredProposalHasUnknownOutcome(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	term := b.lead()
 	b.ack()
-	var w told
+	var w fakeWaiter
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
 	b.work()
 	index := b.status().Last + 10
@@ -33,7 +33,7 @@ func TestSnapshot_ProposalHiddenInASnapshotIsUnknown(t *testing.T) {
 }
 
 func TestSnapshot_IsRecordedWithItsCommitIndex(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.appends(2, 2, 1, 1, 1, 2)
 	b.work()
 	b.records = nil
@@ -49,8 +49,8 @@ func TestSnapshot_IsRecordedWithItsCommitIndex(t *testing.T) {
 
 // Leaders from two different terms may each send a snapshot. The replica must accept only the
 // first, and install it with the matching configuration.
-func TestSnapshot_OfTwoSnapshotsThatArriveTogetherOneIsTaken(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestSnapshot_OnlyFirstOfTwoConcurrentSnapshotsIsAccepted(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.appends(2, 2, 1, 1, 1, 2)
 	b.work()
 	first := &Configuration{Index: 40, Voters: []uint64{1, 2}, nodes: voters(2).nodes}
@@ -68,8 +68,8 @@ func TestSnapshot_OfTwoSnapshotsThatArriveTogetherOneIsTaken(t *testing.T) {
 	}
 }
 
-func TestSnapshot_OfAnEarlierLeaderIsRefused(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestSnapshot_FromAnEarlierTermIsRejected(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.appends(2, 5, 1, 1, 1, 5)
 	b.work()
 	if b.h.SnapshotArrived(nodeID(3), testGroup, 1, 3, 4, 50, 4, voters(3)) {
@@ -81,11 +81,11 @@ func TestSnapshot_OfAnEarlierLeaderIsRefused(t *testing.T) {
 	}
 }
 
-func TestSnapshot_ThatASnapshotReplacesAnotherHistoryIsRecordedFirst(t *testing.T) {
+func TestSnapshot_DivergedLogIsResetBeforeOtherRecords(t *testing.T) {
 	for _, shortened := range []bool{false, true} {
 		h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, 0)
 		err := h.Add(RaftConfig{
-			Group: testGroup, Hard: HardState{Replica: 1, Term: 4, Commit: 1}, Conf: voters(3), Machine: &byHand{}, Applied: 9, AppliedTerm: 4, Diverged: true,
+			Group: testGroup, Hard: HardState{Replica: 1, Term: 4, Commit: 1}, Conf: voters(3), Machine: &harness{}, Applied: 9, AppliedTerm: 4, Diverged: true,
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 
 // harness drives a single Host one message at a time. The host runs replica 1 of a group, and the
 // test plays the other replicas. harness also serves as the replica's Machine.
-type byHand struct {
+type harness struct {
 	t       *testing.T
 	h       *Host
 	r       *replica
@@ -29,16 +29,16 @@ type byHand struct {
 	slow    bool // if set, records never become durable automatically
 }
 
-func (b *byHand) Apply(index, term uint64, e []byte, _ Waiter) error {
+func (b *harness) Apply(index, term uint64, e []byte, _ Waiter) error {
 	b.applied = append(b.applied, string(e[16:]))
 	return nil
 }
-func (b *byHand) Advance(_, _ uint64, conf *Configuration) {
+func (b *harness) Advance(_, _ uint64, conf *Configuration) {
 	if conf != nil {
 		b.conf = conf
 	}
 }
-func (b *byHand) Refusal(err error) error { return err }
+func (b *harness) ClientError(err error) error { return err }
 
 // voters returns a configuration with voters 1 through n, where replica i is on node i.
 func voters(n int) *Configuration {
@@ -52,8 +52,8 @@ func voters(n int) *Configuration {
 
 // newHarness returns a harness whose replica has applied one entry. If change is not nil, it can
 // adjust the replica's RaftConfig.
-func newByHand(t *testing.T, conf *Configuration, change func(*RaftConfig)) *byHand {
-	b := &byHand{t: t, now: 10_000}
+func newHarness(t *testing.T, conf *Configuration, change func(*RaftConfig)) *harness {
+	b := &harness{t: t, now: 10_000}
 	b.h = NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, b.now)
 	b.h.o.Leases = WithLeases
 	c := RaftConfig{
@@ -73,7 +73,7 @@ func newByHand(t *testing.T, conf *Configuration, change func(*RaftConfig)) *byH
 
 // work calls Host.Work and collects its effects. Unless b.slow is set, records become durable
 // immediately.
-func (b *byHand) work() {
+func (b *harness) work() {
 	b.t.Helper()
 	for again := true; again; {
 		if err := b.h.Work(&b.fx); err != nil {
@@ -113,7 +113,7 @@ func (b *byHand) work() {
 }
 
 // runTicks advances the clock by ms milliseconds, one tick at a time.
-func (b *byHand) pass(ms int) {
+func (b *harness) runTicks(ms int) {
 	for range ms / 50 {
 		b.now += 50
 		b.h.Now(b.now)
@@ -123,7 +123,7 @@ func (b *byHand) pass(ms int) {
 }
 
 // receive encodes m and delivers it to the replica.
-func (b *byHand) hear(m *raftpb.Message) {
+func (b *harness) receive(m *raftpb.Message) {
 	b.t.Helper()
 	m.To = proto.Uint64(1)
 	frame := AppendMessage(nil, testGroup, m)
@@ -137,7 +137,7 @@ func newMessage(t raftpb.MessageType, from, term uint64) *raftpb.Message {
 }
 
 // sent removes and returns the sent messages of type t.
-func (b *byHand) sent(t raftpb.MessageType) (all []*raftpb.Message) {
+func (b *harness) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 	for _, m := range b.out {
 		if m.GetType() == t {
 			all = append(all, m)
@@ -148,17 +148,17 @@ func (b *byHand) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 }
 
 // lead makes the replica the leader, using votes from replica 2, and returns its term.
-func (b *byHand) lead() (term uint64) {
+func (b *harness) lead() (term uint64) {
 	b.t.Helper()
 	for range 100 {
-		b.pass(50)
+		b.runTicks(50)
 		for _, m := range slices.Concat(b.sent(raftpb.MsgPreVote), b.sent(raftpb.MsgVote)) {
 			if m.GetTo() == 2 {
 				answer := raftpb.MsgPreVoteResp
 				if m.GetType() == raftpb.MsgVote {
 					answer = raftpb.MsgVoteResp
 				}
-				b.hear(newMessage(answer, 2, m.GetTerm()))
+				b.receive(newMessage(answer, 2, m.GetTerm()))
 				b.work()
 			}
 		}
@@ -171,43 +171,43 @@ func (b *byHand) lead() (term uint64) {
 }
 
 // ack makes replica 2 acknowledge the entire log.
-func (b *byHand) ack() {
+func (b *harness) ack() {
 	m := newMessage(raftpb.MsgAppResp, 2, b.status().Term)
 	m.Index = proto.Uint64(b.status().Last)
-	b.hear(m)
+	b.receive(m)
 	b.work()
 }
 
 // ackFrom makes the given replicas acknowledge the entire log.
-func (b *byHand) acksOf(ids ...uint64) {
+func (b *harness) ackFrom(ids ...uint64) {
 	for _, id := range ids {
 		m := newMessage(raftpb.MsgAppResp, id, b.status().Term)
 		m.Index = proto.Uint64(b.status().Last)
-		b.hear(m)
+		b.receive(m)
 	}
 	b.work()
 }
 
 // beat makes replica 2 respond to the heartbeats that were sent to it.
-func (b *byHand) beat() {
+func (b *harness) beat() {
 	for _, m := range b.sent(raftpb.MsgHeartbeat) {
 		if m.GetTo() == 2 {
 			answer := newMessage(raftpb.MsgHeartbeatResp, 2, m.GetTerm())
 			answer.Context = m.GetContext()
-			b.hear(answer)
+			b.receive(answer)
 		}
 	}
 	b.work()
 }
 
-func (b *byHand) status() Status {
+func (b *harness) status() Status {
 	s, _ := b.h.Status(testGroup)
 	return s
 }
 
 // appends delivers a MsgApp from replica from. The message has one entry for each element of terms,
 // starting after index prev.
-func (b *byHand) appends(from, term, prev, prevTerm, commit uint64, terms ...uint64) {
+func (b *harness) appends(from, term, prev, prevTerm, commit uint64, terms ...uint64) {
 	m := newMessage(raftpb.MsgApp, from, term)
 	m.Index = &prev
 	m.LogTerm = &prevTerm
@@ -217,7 +217,7 @@ func (b *byHand) appends(from, term, prev, prevTerm, commit uint64, terms ...uin
 		e.Data = putEntry("k", string(run(terms[i], prev+1+uint64(i))[0].Payload))
 		m.Entries = append(m.Entries, e)
 	}
-	b.hear(m)
+	b.receive(m)
 }
 
 const testGroup = 1
@@ -227,13 +227,13 @@ func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 func nodeIndex(id ring.NodeID) int { return int(id[0]) }
 
 // fakeWaiter is a Waiter that records its outcome.
-type told struct {
+type fakeWaiter struct {
 	done bool
 	err  error
 }
 
-func (w *told) Done()            { w.done = true }
-func (w *told) Failed(err error) { w.err = err }
+func (w *fakeWaiter) Done()            { w.done = true }
+func (w *fakeWaiter) Failed(err error) { w.err = err }
 
 // putEntry returns an entry that sets k to v. It starts with a 16-byte header, which Raft ignores.
 func putEntry(k, v string) []byte { return append(make([]byte, 16), k+"="+v...) }

@@ -8,14 +8,14 @@ import (
 )
 
 // candidate returns a replica that is campaigning in term 2 and whose disk is stalled.
-func candidate(t *testing.T) *byHand {
+func candidate(t *testing.T) *harness {
 	t.Helper()
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.slow = true
 	for range 100 {
-		b.pass(50)
+		b.runTicks(50)
 		if len(b.sent(raftpb.MsgPreVote)) > 0 {
-			b.hear(newMessage(raftpb.MsgPreVoteResp, 2, 2))
+			b.receive(newMessage(raftpb.MsgPreVoteResp, 2, 2))
 			b.work()
 			return b
 		}
@@ -29,7 +29,7 @@ func candidate(t *testing.T) *byHand {
 // that term. A voter that had heard nothing in the meantime could elect it again in the same term.
 // It would then append different entries with the same indexes and term, and a replica holding the
 // original entries would acknowledge them as matching.
-func TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
+func TestCandidate_RequestsVotesOnlyAfterItsOwnVoteIsDurable(t *testing.T) {
 	b := candidate(t)
 	if asked := b.sent(raftpb.MsgVote); len(asked) > 0 {
 		t.Fatalf("sent %d vote requests before the term was durable, want 0", len(asked))
@@ -53,7 +53,7 @@ func TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
 	if asked := b.sent(raftpb.MsgVote); len(asked) != 2 || asked[0].GetTerm() != 2 {
 		t.Fatalf("vote requests = %v, want two for term 2", asked)
 	}
-	b.hear(newMessage(raftpb.MsgVoteResp, 3, 2))
+	b.receive(newMessage(raftpb.MsgVoteResp, 3, 2))
 	if b.work(); !b.status().Leads {
 		t.Error("the replica is not the leader after receiving a majority of votes")
 	}
@@ -61,11 +61,11 @@ func TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
 
 // If another replica has won the election by the time the candidate's vote is durable, the delayed
 // vote requests must be discarded.
-func TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
+func TestCandidate_DropsDelayedVoteRequestsAfterLosing(t *testing.T) {
 	b := candidate(t)
 	m := newMessage(raftpb.MsgHeartbeat, 3, 2)
 	m.Commit = proto.Uint64(1)
-	b.hear(m)
+	b.receive(m)
 	b.work()
 	b.h.Persisted(b.h.batch)
 	b.work()
@@ -77,10 +77,10 @@ func TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
 // Pre-vote keeps an isolated replica from increasing its term. With a higher term, it would force a
 // healthy leader to step down when it reconnected.
 func TestCandidate_IsolatedReplicaKeepsItsTerm(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	term := b.status().Term
 	for range 100 {
-		b.pass(50)
+		b.runTicks(50)
 	}
 	if now := b.status().Term; now != term {
 		t.Errorf("the isolated replica moved from term %d to %d, want no change", term, now)

@@ -64,7 +64,7 @@ const minWindow = 32 << 10
 
 // startCatchUp handles Raft's request to send a snapshot, by starting a catch-up from disk instead.
 func (r *replica) startCatchUp(to, term uint64) {
-	p := r.paceOf(to)
+	p := r.followerOf(to)
 	p.probeNext = 0
 	p.catchUp = &catchUp{r: r, to: to, term: term, sent: r.log.offset, probing: true, window: minWindow}
 	r.host.catchUps = append(r.host.catchUps, p.catchUp)
@@ -74,7 +74,7 @@ func (r *replica) startCatchUp(to, term uint64) {
 // running reports whether Raft is still waiting for this catch-up.
 func (c *catchUp) running() bool {
 	r := c.r
-	if p := r.paces[c.to]; p == nil || p.catchUp != c || r.host.replicas[r.group] != r {
+	if p := r.followers[c.to]; p == nil || p.catchUp != c || r.host.replicas[r.group] != r {
 		return false
 	}
 	waits := false
@@ -86,7 +86,7 @@ func (c *catchUp) running() bool {
 
 // end detaches the catch-up from its follower, which stops it.
 func (c *catchUp) end() {
-	if p := c.r.paces[c.to]; p != nil && p.catchUp == c {
+	if p := c.r.followers[c.to]; p != nil && p.catchUp == c {
 		p.catchUp = nil
 	}
 }
@@ -126,7 +126,7 @@ func (c *catchUp) probe() {
 func (c *catchUp) fallBack(cause error) {
 	r := c.r
 	c.end()
-	p := r.paceOf(c.to)
+	p := r.followerOf(c.to)
 	p.snapshotFrom = r.log.offset
 	r.outgoing = append(r.outgoing, &raftpb.Message{Type: raftpb.MsgSnap.Enum(), To: &c.to, From: &r.id, Term: &c.term})
 	r.markDirty()
@@ -260,7 +260,7 @@ func (c *catchUp) sendEntries(entries []*raftpb.Entry) {
 
 // catchUpOf returns the catch-up in progress for follower id, or nil if there is none.
 func (r *replica) catchUpOf(id uint64) *catchUp {
-	if p := r.paces[id]; p != nil {
+	if p := r.followers[id]; p != nil {
 		return p.catchUp
 	}
 	return nil
@@ -279,7 +279,7 @@ func (r *replica) lowestNeeded(withAbsent bool) uint64 {
 		// Until the follower replies, a new leader uses the index that the previous leader
 		// reported.
 		index := cmp.Or(pr.Match, r.needed)
-		if p := r.paces[id]; p != nil {
+		if p := r.followers[id]; p != nil {
 			index = max(index, p.snapshotFrom)
 		}
 		tooFarBehind := index != 0 && index < r.log.onDisk.first()

@@ -55,7 +55,7 @@ func TestLogRead_ServesAllGroupsInOnePassAndSkipsOverwrittenEntries(t *testing.T
 // applied that entry.
 func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 	for applied, wantsProbe := range map[uint64]bool{9: true, 8: false} {
-		b := newByHand(t, voters(3), func(c *RaftConfig) {
+		b := newHarness(t, voters(3), func(c *RaftConfig) {
 			c.Applied = 20
 			for index := uint64(10); index <= 20; index++ {
 				c.OnDisk.add(index, 1)
@@ -70,7 +70,7 @@ func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 			m.RejectHint = new(uint64(9))
 			m.LogTerm = new(uint64(1))
 			m.Commit = &applied
-			b.hear(m)
+			b.receive(m)
 			b.work()
 		}
 		if probes := b.sent(raftpb.MsgApp); (len(probes) == 1 && probes[0].GetIndex() == 9) != wantsProbe {
@@ -81,7 +81,7 @@ func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 }
 
 func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
 	b.work()
 	lastAck := func() *raftpb.Message {
@@ -94,7 +94,7 @@ func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
 		m.LogTerm = m.Term
 		m.Commit = new(index + 1)
 		m.Entries = []*raftpb.Entry{(&Entry{RecordEntry, 2, index + 1, putEntry("k", strings.Repeat("x", 1000))}).pb()}
-		b.hear(m)
+		b.receive(m)
 		b.work()
 	}
 	if ack := lastAck(); ack.GetIndex() <= 50 || ack.GetIndex() > 115 || ack.GetCommit() >= ack.GetRejectHint() {
@@ -108,7 +108,7 @@ func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
 }
 
 func TestLoading_FollowerIsNotCaughtUpAndDoesNotLead(t *testing.T) {
-	b := newByHand(t, voters(2), nil)
+	b := newHarness(t, voters(2), nil)
 	term := b.lead()
 	for _, step := range []struct {
 		applied, snapshot uint64
@@ -119,7 +119,7 @@ func TestLoading_FollowerIsNotCaughtUpAndDoesNotLead(t *testing.T) {
 		m.Index = new(b.status().Last)
 		m.Commit = &step.applied
 		m.RejectHint = &step.snapshot
-		b.hear(m)
+		b.receive(m)
 		b.h.Transfer(testGroup, 2)
 		b.work()
 		b.h.Progress(testGroup, func(p Progress) {

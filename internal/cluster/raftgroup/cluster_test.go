@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-func TestGroup_ProposalIsAnsweredWhenItIsAppliedEverywhereItCounts(t *testing.T) {
+func TestGroup_ProposalSucceedsAndIsAppliedOnAllReplicas(t *testing.T) {
 	w := newWorld(t, 3, 0, 1)
 	o := w.witness.put(w.mustLead(), "k", 10)
 	w.run(300)
@@ -45,7 +45,7 @@ func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 }
 
 // An isolated leader must neither commit writes nor confirm reads (fault 15).
-func TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
+func TestGroup_IsolatedLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	w := newWorld(t, 3, 0, 3)
 	l := w.mustLead()
 	w.run(500)
@@ -67,7 +67,7 @@ func TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	}
 }
 
-func TestGroup_LaggardGetsOnlyWhatItMissedWhileTheDiskHasIt(t *testing.T) {
+func TestGroup_LaggingFollowerCatchesUpFromDiskUnlessTruncated(t *testing.T) {
 	const missed = 300 * 500
 	for _, event := range []string{"nothing", "restart", "truncation"} {
 		w := newWorld(t, 3, 0, 4)
@@ -108,7 +108,7 @@ func TestGroup_IncrementsRetriedThroughFaultsCountOnce(t *testing.T) {
 			w := newWorld(t, 3, 0, seed)
 			c := newIncrementer(w, 0)
 			for c.seq <= 40 {
-				w.trouble()
+				w.injectFault()
 				c.work()
 				w.run(50 + w.rng.IntN(100))
 			}
@@ -163,7 +163,7 @@ func (c *incrementer) work() {
 }
 
 // injectFault randomly injects a fault, heals all faults, or does nothing.
-func (w *world) trouble() {
+func (w *world) injectFault() {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	switch w.rng.IntN(12) {
 	case 0:

@@ -91,7 +91,7 @@ func (w *diskWait) end() {
 
 // rejectRequests fails all pending and newly arriving requests until the loop's blocking call to
 // the log returns. It runs on the diskWait timer's goroutine.
-func (l *Loop) refuseRequests() {
+func (l *Loop) rejectRequests() {
 	// This function consumes the wake-ups meant for queued frames and calls, so wake the loop again
 	// afterward.
 	defer l.Wake()
@@ -99,13 +99,13 @@ func (l *Loop) refuseRequests() {
 		r.abandonProposals()
 		r.reads.failAll(ErrTimeout)
 	}
-	failRequests(l.unadmitted, l.taken.reads, l.env.Supervisor.Refusal)
+	failRequests(l.unadmitted, l.taken.reads, l.env.Supervisor.RoutingError)
 	l.unadmitted = nil
 	l.taken.reads = nil
 	l.setStalled(true)
 	for {
-		arrived := l.takeRefusable()
-		failRequests(arrived.proposals, arrived.reads, l.env.Supervisor.Refusal)
+		arrived := l.takeRejectable()
+		failRequests(arrived.proposals, arrived.reads, l.env.Supervisor.RoutingError)
 		for _, inspect := range arrived.inspections {
 			inspect()
 		}

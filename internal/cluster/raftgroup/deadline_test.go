@@ -9,21 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-func TestDeadline_OnlyVoterAnswersAlthoughItsSyncHangs(t *testing.T) {
-	w := &surroundings{}
+func TestDeadline_WriteOnSoleVoterTimesOutIfFsyncHangs(t *testing.T) {
+	w := &fakeEnv{}
 	loop, machine := drive(t, w, 1, Options{Policy: wal.Always, RequestTimeout: time.Second})
-	takeTurnsUntilItLeads(t, w, loop)
+	iterateUntilLeader(t, w, loop)
 	var write waiter
 	loop.Propose(Proposal{Group: 1, Entry: anEntry(), Waiter: &write})
 	start := w.now
 	for ; write.failed == nil && w.now < start+2000; w.now += TickMs {
-		w.turn(t, loop)
+		w.iterate(t, loop)
 	}
 	if took := w.now - start; !errors.Is(write.failed, ErrUnknown) || took < 1000 {
 		t.Fatalf("after %d ms, the write's error is %v; want ErrUnknown after one second", took, write.failed)
 	}
 	w.durable = w.pos
-	w.turn(t, loop)
+	w.iterate(t, loop)
 	if len(machine.applied) != 1 || write.done {
 		t.Errorf("applied entries = %v, Done called = %v; want one entry and no second notification",
 			machine.applied, write.done)
@@ -53,9 +53,9 @@ func (l hangingLog) waitIn(method string) error {
 func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 	for method, inLog := range map[string]bool{"Flush": true, "Prepare": false} {
 		synctest.Test(t, func(t *testing.T) {
-			w := &surroundings{quietLog: true}
+			w := &fakeEnv{quietLog: true}
 			loop, machine := drive(t, w, 1, Options{Policy: wal.EverySec})
-			takeTurnsUntilItLeads(t, w, loop)
+			iterateUntilLeader(t, w, loop)
 			release := make(chan struct{})
 			loop.log = hangingLog{w, method, release}
 			var first, later, read waiter
@@ -67,8 +67,8 @@ func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 				loop.Read(Read{Group: 1, Waiter: &read})
 				loop.Inspect(func() {})
 			}()
-			w.turn(t, loop)
-			w.turn(t, loop)
+			w.iterate(t, loop)
+			w.iterate(t, loop)
 
 			for name, request := range map[string]waiter{"first write": first, "later write": later, "read": read} {
 				if request.failed == nil || request.done {
@@ -85,25 +85,25 @@ func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 }
 
 // callCounter is a Waiter that counts how often it is notified.
-type answerCounter int
+type callCounter int
 
-func (c *answerCounter) Done()        { *c++ }
-func (c *answerCounter) Failed(error) { *c++ }
+func (c *callCounter) Done()        { *c++ }
+func (c *callCounter) Failed(error) { *c++ }
 
-func TestDeadline_ReadGetsOneAnswerIfACallWaitsForTheLog(t *testing.T) {
+func TestDeadline_ReadCompletesOnceIfACallBlocksOnTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &surroundings{quietLog: true}
+		w := &fakeEnv{quietLog: true}
 		loop, _ := drive(t, w, 1, Options{Policy: wal.EverySec})
-		takeTurnsUntilItLeads(t, w, loop)
+		iterateUntilLeader(t, w, loop)
 		release := make(chan struct{})
 		loop.log = hangingLog{w, "Prepare", release}
 		time.AfterFunc(StallTimeout+time.Second, func() { close(release) })
 
-		var waiting, completed answerCounter
+		var waiting, completed callCounter
 		loop.Read(Read{Group: 1, Waiter: &waiting})
 		loop.Read(Read{Group: 1, At: 1, Waiter: &completed})
 		loop.Do(func() { _ = loop.prepare(1, 1) }) // as a meta group proposal would
-		w.turn(t, loop)
+		w.iterate(t, loop)
 		if waiting != 1 || completed != 1 {
 			t.Errorf("the reads were notified %d and %d times, want once each", waiting, completed)
 		}

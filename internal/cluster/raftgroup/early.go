@@ -16,7 +16,7 @@ type earlyWait struct {
 }
 
 // ackEarly acknowledges the early proposals whose records are in the given batch or an earlier one.
-func (h *Host) answerEarly(batch uint64) {
+func (h *Host) ackEarly(batch uint64) {
 	n := 0
 	for n < len(h.early) && h.early[n].batch <= batch {
 		e := &h.early[n]

@@ -65,7 +65,7 @@ type Supervisor interface {
 	UnknownGroup(m *Message)
 	// RoutingError returns the error for a request that this node cannot serve, because it is not
 	// the group's leader or has no replica of the group.
-	Refusal(group uint32) error
+	RoutingError(group uint32) error
 	// Changed is called when a group's role, leader or configuration has changed.
 	Changed(group uint32)
 	// Maintain is called on every loop iteration to perform periodic work, such as membership
@@ -98,7 +98,7 @@ type Snapshots interface {
 type unsupervised struct{}
 
 func (unsupervised) UnknownGroup(*Message)      {}
-func (unsupervised) Refusal(uint32) error       { return ErrNotLeader }
+func (unsupervised) RoutingError(uint32) error  { return ErrNotLeader }
 func (unsupervised) Changed(uint32)             {}
 func (unsupervised) Maintain()                  {}
 func (unsupervised) NoSpace(uint32, bool) error { return wal.ErrNoSpace }

@@ -11,15 +11,15 @@ import (
 const leaderClock = 1_700_000_000_000
 
 // followerOf returns a replica that follows replica 2 in term 2 and has applied index 1.
-func followerOf(t *testing.T, conf *Configuration) *byHand {
-	b := newByHand(t, conf, nil)
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
+func followerOf(t *testing.T, conf *Configuration) *harness {
+	b := newHarness(t, conf, nil)
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.work()
 	return b
 }
 
-func (b *byHand) readAtFollower() *told {
-	w := new(told)
+func (b *harness) readAtFollower() *fakeWaiter {
+	w := new(fakeWaiter)
 	b.h.ReadAtFollower(testGroup, w)
 	b.work()
 	return w
@@ -27,9 +27,9 @@ func (b *byHand) readAtFollower() *told {
 
 // requestSeq checks that exactly one round request was sent, to the leader, and returns its
 // sequence number.
-func (b *byHand) question() (round uint64) {
+func (b *harness) requestSeq() (round uint64) {
 	b.t.Helper()
-	asked := b.asked()
+	asked := b.takeRounds()
 	if len(asked) != 1 || asked[0].to != 2 {
 		b.t.Fatalf("requests were sent to nodes %v, want [2]", nodesOf(asked))
 	}
@@ -43,12 +43,12 @@ func commitIs(index uint64) roundEntry {
 
 // respondTo delivers a read request from a follower with the given term and last index, and returns
 // the replica's response.
-func (b *byHand) answerTo(from, term, last uint64) roundEntry {
+func (b *harness) respondTo(from, term, last uint64) roundEntry {
 	b.t.Helper()
 	b.r.c.Reads.Now = func() int64 { return leaderClock }
-	b.hearRound(int(from), 77, false, roundEntry{group: testGroup, to: 1, from: from, term: term, index: last})
-	sent := b.asked()
-	if len(sent) != 1 || !sent[0].m.Answer || len(sent[0].entries()) != 1 {
+	b.receiveRound(int(from), 77, false, roundEntry{group: testGroup, to: 1, from: from, term: term, index: last})
+	sent := b.takeRounds()
+	if len(sent) != 1 || !sent[0].m.IsResponse || len(sent[0].entries()) != 1 {
 		b.t.Fatalf("sent rounds = %+v, want one response with one entry", sent)
 	}
 	return sent[0].entries()[0]
@@ -57,7 +57,7 @@ func (b *byHand) answerTo(from, term, last uint64) roundEntry {
 func TestFollowerRead_WaitsForTheCommitIndexOfTheLeader(t *testing.T) {
 	b := followerOf(t, voters(3))
 	w := b.readAtFollower()
-	b.hearRound(2, b.question(), true, commitIs(3))
+	b.receiveRound(2, b.requestSeq(), true, commitIs(3))
 	b.appends(2, 2, 1, 1, 2, 2, 2)
 	b.work()
 	if now := b.r.c.Reads.LeaderTime.Load(); w.done || now != 0 {
@@ -71,23 +71,23 @@ func TestFollowerRead_WaitsForTheCommitIndexOfTheLeader(t *testing.T) {
 	}
 }
 
-func TestFollowerRead_NeedsAQuestionThatWasSentAfterItsArrival(t *testing.T) {
+func TestFollowerRead_NeedsARequestSentAfterItArrived(t *testing.T) {
 	b := followerOf(t, voters(3))
 	first := b.readAtFollower()
-	round := b.question()
+	round := b.requestSeq()
 	second := b.readAtFollower()
-	b.hearRound(2, round, true, commitIs(1))
-	next := b.question()
-	b.hearRound(2, round, true, commitIs(1))
+	b.receiveRound(2, round, true, commitIs(1))
+	next := b.requestSeq()
+	b.receiveRound(2, round, true, commitIs(1))
 	if !first.done || second.done {
 		t.Fatalf("after the first response: reads = %+v, %+v; want only the first to be done", first, second)
 	}
-	if b.hearRound(2, next, true, commitIs(1)); !second.done {
+	if b.receiveRound(2, next, true, commitIs(1)); !second.done {
 		t.Errorf("after the second response: read = %+v, want it done", second)
 	}
 }
 
-func TestFollowerRead_NodeAsksALeaderOnceForAllGroups(t *testing.T) {
+func TestFollowerRead_OneRequestCoversAllGroups(t *testing.T) {
 	b := followerOf(t, voters(3))
 	c := b.r.c
 	c.Group++
@@ -98,22 +98,22 @@ func TestFollowerRead_NodeAsksALeaderOnceForAllGroups(t *testing.T) {
 	heartbeat.To = new(uint64(1))
 	b.h.Receive(nodeID(2), &Message{Group: c.Group, Raft: heartbeat})
 	b.work()
-	var here, there told
+	var here, there fakeWaiter
 	b.h.ReadAtFollower(testGroup, &here)
 	b.h.ReadAtFollower(c.Group, &there)
 	b.work()
 	other := commitIs(1)
 	other.group = c.Group
-	if b.hearRound(2, b.question(), true, commitIs(1), other); !here.done || !there.done {
+	if b.receiveRound(2, b.requestSeq(), true, commitIs(1), other); !here.done || !there.done {
 		t.Errorf("the reads of the two groups are %+v and %+v, want both done", here, there)
 	}
 }
 
-func TestFollowerRead_LeaderAnswersWithoutARound(t *testing.T) {
+func TestFollowerRead_LeaderRespondsWithoutARound(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	s := b.status()
 	want := roundEntry{group: testGroup, to: 3, from: 1, term: s.Term, index: s.Commit, time: leaderClock}
-	if got := b.answerTo(3, s.Term, 1); got != want {
+	if got := b.respondTo(3, s.Term, 1); got != want {
 		t.Errorf("response = %+v, want %+v", got, want)
 	}
 	if shared := b.r.c.Reads.Commit.Load(); shared != s.Commit {
@@ -121,13 +121,13 @@ func TestFollowerRead_LeaderAnswersWithoutARound(t *testing.T) {
 	}
 }
 
-func TestFollowerRead_SpareGetsItsEntriesWithTheAnswer(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestFollowerRead_SpareReceivesEntriesWithTheResponse(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.leadWithSpare()
 	b.write("v")
-	b.acksOf(2)
+	b.ackFrom(2)
 	b.expectEntries("before the read request", 1, 0)
-	b.answerTo(3, b.status().Term, b.status().Last-1)
+	b.respondTo(3, b.status().Term, b.status().Last-1)
 	b.expectEntries("with the response", 0, 1)
 }
 
@@ -136,7 +136,7 @@ func TestFollowerRead_SpareGetsItsEntriesWithTheAnswer(t *testing.T) {
 
 // Trap 1: a Raft follower accepts a MsgReadIndexResp that has no term, although it may come from a
 // deposed leader.
-func TestFollowerRead_AnswerCountsOnlyInItsTerm(t *testing.T) {
+func TestFollowerRead_ResponseIsValidOnlyInItsTerm(t *testing.T) {
 	for name, change := range map[string]func(*roundEntry){
 		"no term":         func(e *roundEntry) { e.term = 0 },
 		"an earlier term": func(e *roundEntry) { e.term-- },
@@ -147,19 +147,19 @@ func TestFollowerRead_AnswerCountsOnlyInItsTerm(t *testing.T) {
 		w := b.readAtFollower()
 		e := commitIs(1)
 		change(&e)
-		if b.hearRound(2, b.question(), true, e); w.done {
+		if b.receiveRound(2, b.requestSeq(), true, e); w.done {
 			t.Errorf("the follower accepted a response with %s", name)
 		}
 	}
 
 	b := leaderOf(t, voters(3))
 	term := b.status().Term
-	if e := b.answerTo(3, term+1, 1); e.index != 0 {
+	if e := b.respondTo(3, term+1, 1); e.index != 0 {
 		t.Errorf("response to a follower in a later term = %+v, want a rejection (index 0)", e)
 	}
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1))
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1))
 	b.work()
-	if e := b.answerTo(3, term, 1); e.index != 0 {
+	if e := b.respondTo(3, term, 1); e.index != 0 {
 		t.Errorf("response from a deposed leader = %+v, want a rejection (index 0)", e)
 	}
 
@@ -172,19 +172,19 @@ func TestFollowerRead_AnswerCountsOnlyInItsTerm(t *testing.T) {
 
 // Trap 2: a Raft follower drops the response from a leader that is not in its configuration, so the
 // read hangs.
-func TestFollowerRead_ReadWithoutAnAnswerIsRefused(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.hear(newMessage(raftpb.MsgHeartbeat, 9, 2))
+func TestFollowerRead_FailsWithoutAResponse(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
+	b.receive(newMessage(raftpb.MsgHeartbeat, 9, 2))
 	b.work()
-	if w := b.readAtFollower(); !errors.Is(w.err, ErrNotLeader) || len(b.asked()) > 0 {
+	if w := b.readAtFollower(); !errors.Is(w.err, ErrNotLeader) || len(b.takeRounds()) > 0 {
 		t.Errorf("with a leader outside the configuration: read = %+v, want ErrNotLeader without a request", w)
 	}
 
 	b = followerOf(t, voters(3))
 	w := b.readAtFollower()
 	for range 14 {
-		b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
-		b.pass(50)
+		b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
+		b.runTicks(50)
 	}
 	if !errors.Is(w.err, ErrNotLeader) || b.h.Stats().ReadsPending != 0 {
 		t.Errorf("after the request was lost: read = %+v, want ErrNotLeader and no pending reads", w)
@@ -192,33 +192,33 @@ func TestFollowerRead_ReadWithoutAnAnswerIsRefused(t *testing.T) {
 }
 
 // Trap 3: Raft returns a read index to a follower that is too far behind to apply it soon.
-func TestFollowerRead_FollowerThatLagsIsRefused(t *testing.T) {
+func TestFollowerRead_LaggingFollowerIsRejected(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	for range 3 {
 		b.write(strings.Repeat("v", maxFollowerLagBytes*2/5))
 		b.ack()
 	}
 	s := b.status()
-	if e := b.answerTo(3, s.Term, s.Commit-2); e.index != s.Commit {
+	if e := b.respondTo(3, s.Term, s.Commit-2); e.index != s.Commit {
 		t.Errorf("response to a slightly lagging follower = %+v, want index %d", e, s.Commit)
 	}
-	if e := b.answerTo(3, s.Term, s.Commit-3); e.index != 0 {
+	if e := b.respondTo(3, s.Term, s.Commit-3); e.index != 0 {
 		t.Errorf("response to a follower that is far behind = %+v, want a rejection (index 0)", e)
 	}
 	b.r.log.compact(s.Commit)
-	if e := b.answerTo(3, s.Term, s.Commit-1); e.index != 0 {
+	if e := b.respondTo(3, s.Term, s.Commit-1); e.index != 0 {
 		t.Errorf("response to a follower that needs a snapshot = %+v, want a rejection (index 0)", e)
 	}
 
 	b = followerOf(t, voters(3))
 	w := b.readAtFollower()
-	if b.hearRound(2, b.question(), true, commitIs(0)); w.done || !errors.Is(w.err, ErrNotLeader) {
+	if b.receiveRound(2, b.requestSeq(), true, commitIs(0)); w.done || !errors.Is(w.err, ErrNotLeader) {
 		t.Errorf("after the leader's rejection: read = %+v, want ErrNotLeader", w)
 	}
 }
 
 // Trap 4: with ReadOnlyLeaseBased, a Raft leader responds without confirmation from a quorum.
-func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
+func TestFollowerRead_LeaderNeverConfirmsWithoutAQuorum(t *testing.T) {
 	nodes := voters(5).nodes
 	for name, conf := range map[string]*Configuration{
 		"four voters":           voters(4),
@@ -228,7 +228,7 @@ func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
 	} {
 		b := leaderOf(t, voters(3))
 		b.r.conf = conf
-		if e := b.answerTo(2, b.status().Term, 1); e.index != 0 {
+		if e := b.respondTo(2, b.status().Term, 1); e.index != 0 {
 			t.Errorf("%s: response = %+v, want a rejection (index 0)", name, e)
 		}
 	}
@@ -236,7 +236,7 @@ func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	ask := newMessage(raftpb.MsgReadIndex, 3, 0)
 	ask.Entries = []*raftpb.Entry{{Data: make([]byte, 8)}}
-	b.hear(ask)
+	b.receive(ask)
 	if b.work(); len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
 		t.Error("Raft sent a MsgReadIndexResp before a quorum confirmed the leader")
 	}
@@ -248,9 +248,9 @@ func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
 // Trap 5: a sole Raft voter responds with its commit index from before a power failure. In
 // addition, responses to requests from before a restart must be ignored. See also
 // TestLease_SoleVoterServesNoReadsUntilItCommitsInItsTerm.
-func TestFollowerRead_NothingFromBeforeARestartCounts(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	if e := b.answerTo(3, b.lead(), 1); e.index != 0 {
+func TestFollowerRead_IgnoresStateFromBeforeARestart(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
+	if e := b.respondTo(3, b.lead(), 1); e.index != 0 {
 		t.Errorf("response from a leader that has not committed in its term = %+v, want a rejection (index 0)", e)
 	}
 	if !b.h.raftConfig(b.r).StepDownOnRemoval {
@@ -259,9 +259,9 @@ func TestFollowerRead_NothingFromBeforeARestartCounts(t *testing.T) {
 
 	b = followerOf(t, voters(3))
 	w := b.readAtFollower()
-	round := b.question()
+	round := b.requestSeq()
 	for _, other := range []uint64{round - 1, round + 1000} {
-		if b.hearRound(2, other, true, commitIs(1)); w.done {
+		if b.receiveRound(2, other, true, commitIs(1)); w.done {
 			t.Errorf("round %d accepted the response to round %d", round, other)
 		}
 	}

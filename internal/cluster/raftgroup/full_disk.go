@@ -36,7 +36,7 @@ import (
 //     Running out of log space triggers a snapshot, after which the log can be truncated.
 
 // backlogBatch is a batch of records that is waiting for space in the log.
-type backlogged struct {
+type backlogBatch struct {
 	recs  []wal.Record
 	batch uint64
 	sync  bool
@@ -124,8 +124,8 @@ type Disks struct {
 // WriteError returns the error for a write to a group with configuration conf, or nil if this node
 // and a quorum have free space. It returns wal.ErrBusy while a node with free space may still take
 // over leadership, and wal.ErrNoSpace otherwise.
-func (k *Disks) Refusal(conf *Configuration) error {
-	most := conf.isQuorum(func(id uint64) (hasSpace bool) {
+func (k *Disks) WriteError(conf *Configuration) error {
+	quorumHasSpace := conf.isQuorum(func(id uint64) (hasSpace bool) {
 		node, _ := conf.Node(id)
 		if node == k.Self {
 			return !k.Full
@@ -133,9 +133,9 @@ func (k *Disks) Refusal(conf *Configuration) error {
 		return !k.PeerFull(node)
 	})
 	switch {
-	case most && !k.Full:
+	case quorumHasSpace && !k.Full:
 		return nil
-	case most && k.FullMs < k.TransferMs:
+	case quorumHasSpace && k.FullMs < k.TransferMs:
 		return wal.BusyError("the leader's disk is full and another node is taking over; try again, and " +
 			"free up disk space")
 	}
@@ -148,15 +148,15 @@ func (w *logWriter) admit(p *Proposal) error {
 		return nil
 	}
 	err := w.claim(w.reserve, len(p.Entry))
-	lacks := errors.Is(err, wal.ErrNoSpace)
-	if err != nil && !lacks {
+	noSpace := errors.Is(err, wal.ErrNoSpace)
+	if err != nil && !noSpace {
 		return err
 	}
-	if !lacks && !w.full {
+	if !noSpace && !w.full {
 		return nil
 	}
-	err = w.disk.NoSpace(p.Group, lacks)
-	if lacks && errors.Is(err, wal.ErrBusy) {
+	err = w.disk.NoSpace(p.Group, noSpace)
+	if noSpace && errors.Is(err, wal.ErrBusy) {
 		// Smaller entries may still fit, but a node gives up leadership only while it is considered
 		// full, so mark it as full for a while.
 		w.fullUntil = w.NowMs() + yieldMs
@@ -221,7 +221,7 @@ func (w *logWriter) appendBacklog() error {
 			return nil
 		}
 		if err == nil {
-			_, err = w.recorded(pos, b.batch, b.sync)
+			_, err = w.finishBatch(pos, b.batch, b.sync)
 		}
 		if err != nil {
 			return err

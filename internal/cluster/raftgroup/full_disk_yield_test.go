@@ -9,15 +9,15 @@ import (
 // When a large write does not fit, the node marks itself as full, and thereby gives up leadership,
 // only if another node has space for the write, which the DiskMonitor signals with wal.ErrBusy.
 func TestFullDisk_LargeWriteMakesANodeFullOnlyIfAnotherCanTakeIt(t *testing.T) {
-	for refusal, wantFull := range map[error]bool{wal.ErrBusy: true, wal.ErrNoSpace: false} {
-		w := &surroundings{limited: true, free: 256 << 10, refuse: refusal}
+	for rejection, wantFull := range map[error]bool{wal.ErrBusy: true, wal.ErrNoSpace: false} {
+		w := &fakeEnv{limited: true, free: 256 << 10, rejectWith: rejection}
 		loop, _ := drive(t, w, 1, Options{Policy: wal.Always, SegmentBytes: 1 << 20})
-		takeTurnsUntilItLeads(t, w, loop)
+		iterateUntilLeader(t, w, loop)
 		loop.Propose(Proposal{Group: 1, Entry: make([]byte, 512<<10)})
-		w.turn(t, loop)
-		w.turn(t, loop)
+		w.iterate(t, loop)
+		w.iterate(t, loop)
 		if loop.full != wantFull {
-			t.Errorf("after rejecting the write with %q, full = %v, want %v", refusal, loop.full, wantFull)
+			t.Errorf("after rejecting the write with %q, full = %v, want %v", rejection, loop.full, wantFull)
 		}
 	}
 }

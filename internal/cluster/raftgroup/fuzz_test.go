@@ -88,9 +88,9 @@ func FuzzMessages(f *testing.F) {
 		}
 		for _, m := range messages {
 			if m.Round != nil {
-				again := appendRound(nil, m.Round.Seq, m.Round.Answer, m.Round.body)
+				again := appendRound(nil, m.Round.Seq, m.Round.IsResponse, m.Round.body)
 				if err := DecodeMessages(again, func(other *Message) {
-					if q := other.Round; q == nil || q.Seq != m.Round.Seq || q.Answer != m.Round.Answer || !bytes.Equal(q.body, m.Round.body) {
+					if q := other.Round; q == nil || q.Seq != m.Round.Seq || q.IsResponse != m.Round.IsResponse || !bytes.Equal(q.body, m.Round.body) {
 						t.Fatalf("round encoded as %x was decoded as %+v, which differs from the original",
 							again, other)
 					}
@@ -118,7 +118,7 @@ func FuzzMessages(f *testing.F) {
 
 // The seed corpus must decode successfully. Otherwise FuzzMessages would exercise only the error
 // paths.
-func TestDecode_EveryKindOfMessageThatTravelsIsTaken(t *testing.T) {
+func TestDecode_AcceptsEveryPeerMessageType(t *testing.T) {
 	for _, frame := range someMessages() {
 		n := 0
 		if err := DecodeMessages(frame, func(*Message) { n++ }); err != nil || n != 1 {

@@ -2,7 +2,7 @@ package raftgroup
 
 import "testing"
 
-func TestCrowd_WaitsForASyncAndAFewDoNot(t *testing.T) {
+func TestGroupCommit_DelaysProposalsOnlyUnderLoad(t *testing.T) {
 	c := groupCommit{threshold: 16}
 	rounds := func(n, writers int) {
 		for range n {

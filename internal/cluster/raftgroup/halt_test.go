@@ -9,19 +9,19 @@ import (
 )
 
 // fixedHistory is a History whose timeline history never changes.
-type fixedHistory changelog.Lineage
+type fixedHistory changelog.TimelineHistory
 
 func (fixedHistory) Refresh()          {}
-func (h fixedHistory) Summary() []byte { return changelog.Lineage(h).Append(nil) }
+func (h fixedHistory) Summary() []byte { return changelog.TimelineHistory(h).Append(nil) }
 
 func (h fixedHistory) Contradicts(summary []byte, applied uint64) bool {
-	return changelog.Lineage(h).Contradicts(changelog.DecodeLineage(summary), applied)
+	return changelog.TimelineHistory(h).Contradicts(changelog.DecodeTimelineHistory(summary), applied)
 }
 
 // followerWithHistory returns a follower that has committed indexes 2 through 4 in term 2 and has
 // an uncommitted entry at index 5. It is on timeline 7, which starts at index 2.
-func followerWithHistory(t *testing.T) *byHand {
-	b := newByHand(t, voters(3), func(c *RaftConfig) {
+func followerWithHistory(t *testing.T) *harness {
+	b := newHarness(t, voters(3), func(c *RaftConfig) {
 		c.History = fixedHistory{{Timeline: 1}, {Timeline: 7, From: 2}}
 	})
 	b.appends(2, 2, 1, 1, 4, 2, 2, 2, 2)
@@ -31,13 +31,13 @@ func followerWithHistory(t *testing.T) *byHand {
 }
 
 func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
-	withLineage := func(l ...changelog.Branch) func(*byHand) {
-		return func(b *byHand) {
+	withLineage := func(l ...changelog.Branch) func(*harness) {
+		return func(b *harness) {
 			m := newMessage(raftpb.MsgApp, 3, 2)
 			m.Index = new(uint64(5))
 			m.LogTerm = new(uint64(2))
-			m.Context = changelog.Lineage(l).Append(nil)
-			b.hear(m)
+			m.Context = changelog.TimelineHistory(l).Append(nil)
+			b.receive(m)
 		}
 	}
 	type branch = changelog.Branch
@@ -46,12 +46,12 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 		entryTerms                   []uint64
 	}
 	// appendFrom3 delivers a MsgApp from replica 3.
-	appendFrom3 := func(m msgApp) func(*byHand) {
-		return func(b *byHand) { b.appends(3, m.term, m.prev, m.prevTerm, m.commit, m.entryTerms...) }
+	appendFrom3 := func(m msgApp) func(*harness) {
+		return func(b *harness) { b.appends(3, m.term, m.prev, m.prevTerm, m.commit, m.entryTerms...) }
 	}
 	for _, test := range []struct {
 		name  string
-		event func(*byHand)
+		event func(*harness)
 		halts bool
 	}{
 		{"the same entries again",
@@ -70,11 +70,11 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 		{"a leader that has applied fewer entries", withLineage(branch{Timeline: 1}), false},
 		{"a timeline history that starts later", withLineage(branch{Timeline: 8, From: 9}), false},
 		{"the same term on another timeline", withLineage(branch{Timeline: 1}, branch{Timeline: 8, From: 2}), true},
-		{"a snapshot from the same history", func(b *byHand) {
+		{"a snapshot from the same history", func(b *harness) {
 			b.h.CheckSnapshot(testGroup, 3, 20, 3,
 				fixedHistory{{Timeline: 7, From: 2}, {Timeline: 8, From: 5}}.Summary())
 		}, false},
-		{"a snapshot from a different history", func(b *byHand) {
+		{"a snapshot from a different history", func(b *harness) {
 			b.h.CheckSnapshot(testGroup, 3, 20, 3, fixedHistory{{Timeline: 1}, {Timeline: 8, From: 4}}.Summary())
 		}, true},
 	} {
@@ -91,17 +91,17 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 // timeline, so the summary cannot reveal the conflict. The follower must not acknowledge that
 // append.
 func TestHalt_AppendWithAnOutdatedSummaryIsNotAcknowledged(t *testing.T) {
-	for commit, wantAnswers := range map[uint64]int{1: 0, 4: 1} {
+	for commit, wantResponses := range map[uint64]int{1: 0, 4: 1} {
 		b := followerWithHistory(t)
 		m := newMessage(raftpb.MsgApp, 3, 2)
 		m.Index = new(uint64(1))
 		m.LogTerm = new(uint64(1))
 		m.Commit = &commit
 		m.Context = fixedHistory{{Timeline: 1}}.Summary()
-		b.hear(m)
+		b.receive(m)
 		b.work()
-		if got := len(b.sent(raftpb.MsgAppResp)); got != wantAnswers {
-			t.Errorf("an append with commit index %d received %d responses, want %d", commit, got, wantAnswers)
+		if got := len(b.sent(raftpb.MsgAppResp)); got != wantResponses {
+			t.Errorf("an append with commit index %d received %d responses, want %d", commit, got, wantResponses)
 		}
 	}
 }
@@ -111,8 +111,8 @@ func TestHalt_ReplicaSendsAndStoresNothing(t *testing.T) {
 	b.h.Halt(testGroup)
 	b.records = nil
 	b.appends(2, 2, 5, 2, 6, 2)
-	b.pass(5000)
-	b.hear(newMessage(raftpb.MsgVote, 3, 9))
+	b.runTicks(5000)
+	b.receive(newMessage(raftpb.MsgVote, 3, 9))
 	b.work()
 	if b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 9, 20, 9, voters(3)) {
 		t.Error("SnapshotArrived() = true on a halted replica, want false")
@@ -122,19 +122,19 @@ func TestHalt_ReplicaSendsAndStoresNothing(t *testing.T) {
 	}
 }
 
-func TestLeader_SendsItsLineageUntilAFollowerHasAcceptedAnAppend(t *testing.T) {
+func TestLeader_SendsHistorySummaryUntilAnAppendIsAccepted(t *testing.T) {
 	b := followerWithHistory(t)
 	b.lead()
 	b.ack() // from replica 2
 	b.out = nil
 	b.propose("value")
-	b.hear(newMessage(raftpb.MsgHeartbeatResp, 3, b.status().Term))
+	b.receive(newMessage(raftpb.MsgHeartbeatResp, 3, b.status().Term))
 	b.work()
-	hasLineage := map[uint64]bool{}
+	hasSummary := map[uint64]bool{}
 	for _, m := range b.sent(raftpb.MsgApp) {
-		hasLineage[m.GetTo()] = m.Context != nil
+		hasSummary[m.GetTo()] = m.Context != nil
 	}
-	if len(hasLineage) != 2 || hasLineage[2] || !hasLineage[3] {
-		t.Errorf("appends with a history summary, by recipient = %v, want map[2:false 3:true]", hasLineage)
+	if len(hasSummary) != 2 || hasSummary[2] || !hasSummary[3] {
+		t.Errorf("appends with a history summary, by recipient = %v, want map[2:false 3:true]", hasSummary)
 	}
 }

@@ -10,14 +10,14 @@ import (
 
 // deposedLeader returns a former leader that has just voted for replica 2, with one read and one
 // write in flight. If transfer is set, the leader itself started the leadership transfer.
-func handedOver(t *testing.T, transfer bool) (b *byHand, term uint64, read, write *told) {
+func deposedLeader(t *testing.T, transfer bool) (b *harness, term uint64, read, write *fakeWaiter) {
 	t.Helper()
-	b = newByHand(t, voters(3), nil)
-	b.pass(1000)
+	b = newHarness(t, voters(3), nil)
+	b.runTicks(1000)
 	term = b.lead()
 	b.ack()
-	read = new(told)
-	write = new(told)
+	read = new(fakeWaiter)
+	write = new(fakeWaiter)
 	b.h.Read(testGroup, read)
 	b.work()
 	if transfer {
@@ -29,7 +29,7 @@ func handedOver(t *testing.T, transfer bool) (b *byHand, term uint64, read, writ
 	vote.LogTerm = proto.Uint64(term)
 	vote.Index = proto.Uint64(b.status().Last)
 	vote.Context = []byte("CampaignTransfer")
-	b.hear(vote)
+	b.receive(vote)
 	b.work()
 	if s := b.status(); s.Leads || s.Leader != 0 {
 		t.Fatalf("Status() = %+v, want no known leader after the vote", s)
@@ -37,9 +37,9 @@ func handedOver(t *testing.T, transfer bool) (b *byHand, term uint64, read, writ
 	return b, term, read, write
 }
 
-func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) {
-	b, term, read, write := handedOver(t, true)
-	late := new(told)
+func TestHandOver_RequestsWaitForTheNextLeader(t *testing.T) {
+	b, term, read, write := deposedLeader(t, true)
+	late := new(fakeWaiter)
 	if !b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "late"), Waiter: late}) {
 		t.Error("Propose() = false while no leader is known, want true")
 	}
@@ -50,7 +50,7 @@ func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) 
 	}
 
 	b.out = nil
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1))
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1))
 	b.work()
 	b.h.Redirect(testGroup)
 	if !errors.Is(write.err, ErrNotLeader) || !errors.Is(late.err, ErrNotLeader) {
@@ -66,7 +66,7 @@ func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) 
 	answer := newMessage(raftpb.MsgReadIndexResp, 2, term+1)
 	answer.Index = proto.Uint64(b.status().Applied)
 	answer.Entries = asked[0].GetEntries()
-	b.hear(answer)
+	b.receive(answer)
 	b.work()
 	if !read.done || read.err != nil || b.hasLease() {
 		t.Errorf("read done = %v, error = %v, lease = %v; want a successful read and no lease",
@@ -74,16 +74,16 @@ func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) 
 	}
 }
 
-func TestHandOver_ReadThatWaitsForTheNextLeaderDoesNotWaitForEver(t *testing.T) {
-	b, _, read, _ := handedOver(t, true)
-	b.pass(700)
+func TestHandOver_ReadTimesOutWithoutANextLeader(t *testing.T) {
+	b, _, read, _ := deposedLeader(t, true)
+	b.runTicks(700)
 	if read.err == nil {
 		t.Error("the read is still pending after an election timeout")
 	}
 }
 
 func TestHandOver_LeadershipLostWithoutATransferFailsReadsImmediately(t *testing.T) {
-	_, _, read, _ := handedOver(t, false)
+	_, _, read, _ := deposedLeader(t, false)
 	if !errors.Is(read.err, ErrNotLeader) {
 		t.Errorf("read done = %v, error = %v; want ErrNotLeader", read.done, read.err)
 	}

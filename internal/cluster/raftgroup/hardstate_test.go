@@ -5,11 +5,11 @@ import "testing"
 // A group that starts from a snapshot is in the snapshot's term, even if its hard state has a lower
 // one. If the log is truncated before the replica's first Work, the hard state is recorded twice,
 // and neither record may have the lower term.
-func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *testing.T) {
+func TestHardState_TermIsNeverBelowTheInitialSnapshot(t *testing.T) {
 	h := NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, 0)
 	const snapshotTerm = 3
 	err := h.Add(RaftConfig{
-		Group: testGroup, Hard: HardState{Replica: FirstReplica}, Conf: Alone(nodeID(1)), Machine: &byHand{},
+		Group: testGroup, Hard: HardState{Replica: FirstReplica}, Conf: Alone(nodeID(1)), Machine: &harness{},
 		Applied: 1, AppliedTerm: snapshotTerm,
 	})
 	if err != nil {
@@ -36,8 +36,8 @@ func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *
 // makes the next. Every entry must be persisted with the commit index at the time that it was
 // appended. Otherwise the replica could restart with an older configuration and elect itself, even
 // though the other replicas form a quorum by then.
-func TestHardState_EntryOnDiskImpliesTheConfigurationInWhichItWasAppended(t *testing.T) {
-	b := newByHand(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
+func TestHardState_CommitIndexIsRecordedWithEachEntry(t *testing.T) {
+	b := newHarness(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
 	propose := func() {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 		b.work()

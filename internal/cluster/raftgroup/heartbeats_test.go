@@ -10,10 +10,10 @@ import (
 
 // A node's own heartbeats and its responses to other leaders are sent on the same ticks, and none
 // are dropped.
-func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestHeartbeats_AreCoalescedAcrossGroups(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.lead()
-	b.acksOf(2, 3)
+	b.ackFrom(2, 3)
 	const others = 4
 	for group := uint32(testGroup + 1); group <= testGroup+others; group++ {
 		if err := b.h.Add(RaftConfig{
@@ -21,7 +21,7 @@ func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		b.pass(50) // put the groups out of phase
+		b.runTicks(50) // put the groups out of phase
 	}
 	b.sent(raftpb.MsgHeartbeat)
 	beats := 0
@@ -36,16 +36,16 @@ func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		b.acksOf(2, 3) // keep the leader from stepping down
-		b.pass(50)
+		b.ackFrom(2, 3) // keep the leader from stepping down
+		b.runTicks(50)
 		sent := len(b.sent(raftpb.MsgHeartbeat))
-		answers := len(b.sent(raftpb.MsgHeartbeatResp))
-		if sent+answers > 0 {
+		responses := len(b.sent(raftpb.MsgHeartbeatResp))
+		if sent+responses > 0 {
 			at = append(at, tick)
 		}
-		if sent > 0 && answers < others {
+		if sent > 0 && responses < others {
 			t.Errorf("tick %d: sent %d heartbeats with %d responses, want at least %d responses",
-				tick, sent, answers, others)
+				tick, sent, responses, others)
 		}
 		beats += sent
 	}
@@ -89,16 +89,16 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 
 // heartbeatTicks runs a leader with SetFewerHeartbeats for 100 ticks, and returns the ticks on
 // which each replica was sent a heartbeat. All replicas respond. check is called after each tick.
-func heartbeatTicks(b *byHand, check func()) map[uint64][]int {
+func heartbeatTicks(b *harness, check func()) map[uint64][]int {
 	b.h.SetFewerHeartbeats(true)
-	b.pass(200)
+	b.runTicks(200)
 	b.sent(raftpb.MsgHeartbeat)
 	at := map[uint64][]int{}
 	for tick := range 100 {
-		b.pass(50)
+		b.runTicks(50)
 		for _, m := range b.sent(raftpb.MsgHeartbeat) {
 			at[m.GetTo()] = append(at[m.GetTo()], tick)
-			b.hear(newMessage(raftpb.MsgHeartbeatResp, m.GetTo(), m.GetTerm()))
+			b.receive(newMessage(raftpb.MsgHeartbeatResp, m.GetTo(), m.GetTerm()))
 		}
 		b.work()
 		check()
@@ -112,16 +112,16 @@ func isEvery(period int, ticks []int) bool {
 		!slices.ContainsFunc(ticks, func(tick int) bool { return tick%period != ticks[0]%period })
 }
 
-func TestHeartbeats_FewerAreRegularAndKeepReplicasActive(t *testing.T) {
+func TestHeartbeats_ReducedRateKeepsReplicasActive(t *testing.T) {
 	// Try each offset between the group's heartbeats and the batches.
 	for phase := range 4 {
 		conf := voters(3)
 		conf.Learners = []uint64{4}
 		conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
-		b := newByHand(t, conf, nil)
+		b := newHarness(t, conf, nil)
 		b.h.heartbeats.ticks += phase
 		b.lead()
-		b.acksOf(2, 3, 4)
+		b.ackFrom(2, 3, 4)
 		at := heartbeatTicks(b, func() {
 			b.h.Progress(testGroup, func(p Progress) {
 				if !p.CaughtUp {
@@ -136,13 +136,13 @@ func TestHeartbeats_FewerAreRegularAndKeepReplicasActive(t *testing.T) {
 	}
 }
 
-func TestHeartbeats_LearnerThatLacksEntriesGetsAsManyAsAVoter(t *testing.T) {
+func TestHeartbeats_LaggingLearnerHasTheSameRateAsAVoter(t *testing.T) {
 	conf := voters(3)
 	conf.Learners = []uint64{4}
 	conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
-	b := newByHand(t, conf, nil)
+	b := newHarness(t, conf, nil)
 	b.lead()
-	b.acksOf(2, 3)
+	b.ackFrom(2, 3)
 	if at := heartbeatTicks(b, func() {}); !isEvery(4, at[4]) {
 		t.Errorf("heartbeat ticks for the learner = %v, want every 4th tick", at[4])
 	}

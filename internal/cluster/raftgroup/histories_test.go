@@ -54,20 +54,20 @@ func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
 
 // randomHistory is one randomized simulation run.
 type randomHistory struct {
-	w       *world
-	clients []*incrementer
-	weights []int // relative probability of each element of events
-	pace    int   // average number of steps between events
+	w        *world
+	clients  []*incrementer
+	weights  []int // relative probability of each element of events
+	interval int   // average number of steps between events
 }
 
 // events lists the faults and operator actions that can occur in a history.
 var events = []func(w *world, n *node){
-	func(w *world, n *node) { w.blink(n, w.rng.IntN(1500)) },
-	func(w *world, n *node) { w.blink(n, 0) },
+	func(w *world, n *node) { w.bounce(n, w.rng.IntN(1500)) },
+	func(w *world, n *node) { w.bounce(n, 0) },
 	func(w *world, n *node) { // crash all nodes simultaneously
 		if w.rng.IntN(4) == 0 {
 			for _, n := range w.nodes {
-				w.blink(n, 0)
+				w.bounce(n, 0)
 			}
 		}
 	},
@@ -86,12 +86,12 @@ var events = []func(w *world, n *node){
 	},
 	func(w *world, _ *node) { clear(w.cut) },
 	func(w *world, n *node) {
-		w.stored[[2]int{n.index, w.anyNode().index}] = w.now + int64(w.rng.IntN(2000))
+		w.heldUntil[[2]int{n.index, w.anyNode().index}] = w.now + int64(w.rng.IntN(2000))
 	},
 	func(w *world, _ *node) {
-		w.loss, w.twice, w.late = w.rng.Float64()*0.2, w.rng.Float64()*0.2, w.rng.Float64()*0.1
+		w.loss, w.duplicate, w.late = w.rng.Float64()*0.2, w.rng.Float64()*0.2, w.rng.Float64()*0.1
 	},
-	func(w *world, _ *node) { w.loss, w.twice, w.late = 0, 0, 0 },
+	func(w *world, _ *node) { w.loss, w.duplicate, w.late = 0, 0, 0 },
 	func(w *world, n *node) { n.disk.stalledUntil = w.now + int64(w.rng.IntN(4000)) },
 	func(w *world, n *node) { n.disk.slowMs = w.rng.IntN(100) },
 	func(w *world, n *node) { n.pausedUntil = w.now + int64(w.rng.IntN(2500)) },
@@ -103,22 +103,22 @@ var events = []func(w *world, n *node){
 		if l := w.leader(); l != nil && l != n {
 			until := w.now + 500 + int64(w.rng.IntN(1500))
 			w.transfer(n)
-			w.stored[[2]int{l.index, n.index}] = until
-			w.stored[[2]int{n.index, l.index}] = until + 500
+			w.heldUntil[[2]int{l.index, n.index}] = until
+			w.heldUntil[[2]int{n.index, l.index}] = until + 500
 		}
 	},
 	// Isolate the leader, and restart a voter so that it forgets having heard from the leader.
 	func(w *world, n *node) {
 		if l := w.leader(); l != nil && l != n {
 			w.isolate(l, true)
-			w.after(w.rng.IntN(200), func() { w.blink(n, 0) })
+			w.after(w.rng.IntN(200), func() { w.bounce(n, 0) })
 		}
 	},
 	func(w *world, n *node) { n.writeSnapshot() },
 	func(w *world, n *node) {
 		if n.host != nil {
 			n.writeSnapshot()
-			n.shorten()
+			n.truncateLog()
 		}
 	},
 	func(w *world, n *node) { w.admin.addLearner(n) },
@@ -145,7 +145,7 @@ var events = []func(w *world, n *node){
 func (w *world) anyNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
 // bounce crashes a node and restarts it after afterMs.
-func (w *world) blink(n *node, afterMs int) {
+func (w *world) bounce(n *node, afterMs int) {
 	n.crash()
 	life := n.life
 	up := func() {
@@ -174,7 +174,7 @@ func newHistory(t *testing.T, seed uint64) *randomHistory {
 	voters := one(3, 3, 3, 5, 5, 1, 2)
 	ticks := one(5, 6, 8, 12, 12, 12)
 	w := newWorldOf(t, voters, 5-voters+draw.IntN(2), seed, ticks, one(1, 2))
-	h := &randomHistory{w: w, weights: make([]int, len(events)), pace: one(4, 8, 15, 30)}
+	h := &randomHistory{w: w, weights: make([]int, len(events)), interval: one(4, 8, 15, 30)}
 	// Skew the weights, so that some histories are dominated by one kind of event.
 	for i := range h.weights {
 		h.weights[i] = one(0, 1, 1, 1, 3, 10)
@@ -219,7 +219,7 @@ func (h *randomHistory) run() {
 	w := h.w
 	w.mustLead()
 	for range 1000 {
-		if w.rng.IntN(h.pace) == 0 {
+		if w.rng.IntN(h.interval) == 0 {
 			h.event()
 		}
 		h.load()

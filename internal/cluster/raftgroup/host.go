@@ -69,7 +69,7 @@ func NewHost(o Options, nowMs int64) *Host {
 	h.heartbeats.out = map[ring.NodeID][]byte{}
 	h.noVotesUntil = nowMs + h.electionMs()
 	h.rounds.newest = o.Seed
-	h.rounds.answered = true
+	h.rounds.responded = true
 	return h
 }
 

@@ -9,71 +9,71 @@ import (
 
 // runHeartbeatsOnly advances the clock while replica 2 responds to heartbeats but to nothing else,
 // as if the network dropped large packets.
-func (b *byHand) deafen(ms int64) {
+func (b *harness) runHeartbeatsOnly(ms int64) {
 	for end := b.now + ms; b.now < end; {
-		b.pass(50)
+		b.runTicks(50)
 		b.beat()
 	}
 }
 
 func isPreVote(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgPreVote }
 
-func TestLeader_ThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.pass(1000)
+func TestLeader_StepsDownWithBackoffIfItCannotCommit(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
+	b.runTicks(1000)
 	for _, pause := range []int64{firstPauseMs, 2 * firstPauseMs} {
 		b.lead()
 		b.ack()
-		b.deafen(2 * impededMs)
+		b.runHeartbeatsOnly(2 * impededMs)
 		if !b.status().Leads || b.h.Impeded() {
 			t.Fatal("the leader stepped down although it had nothing to commit")
 		}
 		if !b.h.Propose(Proposal{Group: testGroup, Entry: make([]byte, 16)}) {
 			t.Fatal("Propose() = false on the leader, want true")
 		}
-		b.deafen(impededMs / 2)
+		b.runHeartbeatsOnly(impededMs / 2)
 		if !b.status().Leads {
 			t.Fatal("the leader stepped down before impededMs had passed")
 		}
 		for end := b.now + impededMs; b.status().Leads && b.now < end; {
-			b.deafen(50)
+			b.runHeartbeatsOnly(50)
 		}
 		if b.status().Leads || !b.h.Impeded() {
 			t.Fatal("the leader did not step down and pause although it cannot commit")
 		}
 		b.out = nil
-		b.deafen(leaderlessMs - 100)
+		b.runHeartbeatsOnly(leaderlessMs - 100)
 		if slices.ContainsFunc(b.out, isPreVote) {
 			t.Fatal("the replica campaigned before the other replicas had time to elect a leader")
 		}
-		b.deafen(leaderlessMs)
+		b.runHeartbeatsOnly(leaderlessMs)
 		if !slices.ContainsFunc(b.out, isPreVote) {
 			t.Fatal("the replica did not campaign although the group remained leaderless")
 		}
-		b.deafen(pause - 2*leaderlessMs - 500)
+		b.runHeartbeatsOnly(pause - 2*leaderlessMs - 500)
 		if !b.h.Impeded() {
 			t.Fatalf("Impeded() = false before the end of a %d ms pause, want true", pause)
 		}
-		b.deafen(4 * impededMs)
+		b.runHeartbeatsOnly(4 * impededMs)
 		if b.h.Impeded() {
 			t.Fatalf("Impeded() = true after the end of a %d ms pause, want false", pause)
 		}
 	}
 }
 
-func TestLeader_ThatCannotCommitWaitsWhileTheOthersSplitTheirVotes(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.pass(1000)
+func TestLeader_StaysPausedDuringSplitVotes(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
+	b.runTicks(1000)
 	b.lead()
 	b.ack()
 	b.h.Propose(Proposal{Group: testGroup, Entry: make([]byte, 16)})
 	for b.status().Leads {
-		b.deafen(50)
+		b.runHeartbeatsOnly(50)
 	}
 	b.out = nil
 	for range 3 {
-		b.deafen(leaderlessMs / 2)
-		b.hear(newMessage(raftpb.MsgVote, 2, b.status().Term+1)) // an election that nobody wins
+		b.runHeartbeatsOnly(leaderlessMs / 2)
+		b.receive(newMessage(raftpb.MsgVote, 2, b.status().Term+1)) // an election that nobody wins
 		b.work()
 	}
 	if slices.ContainsFunc(b.out, isPreVote) {

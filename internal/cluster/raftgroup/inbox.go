@@ -157,7 +157,7 @@ func (in *Inbox) take(taken *requests, keepProposals bool) {
 
 // takeRejectable removes and returns the queued proposals, reads and inspections. Frames and calls
 // remain queued.
-func (in *Inbox) takeRefusable() requests {
+func (in *Inbox) takeRejectable() requests {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	all := in.waiting

@@ -10,9 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/buffers"
 )
 
-func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.pass(1000)
+func TestLargeAppend_IsNotResentWhileInFlight(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
+	b.runTicks(1000)
 	b.lead()
 	b.ack()
 	b.h.Unreachable(nodeID(2)) // makes Raft probe replica 2
@@ -30,23 +30,23 @@ func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
 		}
 		return n
 	}
-	answer := func() { b.hear(newMessage(raftpb.MsgHeartbeatResp, 2, b.status().Term)); b.work() }
+	respond := func() { b.receive(newMessage(raftpb.MsgHeartbeatResp, 2, b.status().Term)); b.work() }
 	for range 10 {
-		answer()
+		respond()
 	}
 	if n := appends(); n != 1 {
 		t.Errorf("the append was sent %d times while in flight, want 1", n)
 	}
 	b.h.Unreachable(nodeID(2)) // the append is lost with the connection
-	answer()
+	respond()
 	if n := appends(); n != 2 {
 		t.Errorf("the append was sent %d times after one loss, want 2", n)
 	}
 }
 
 func TestPropose_ReturnsAnOwnedEntryOnlyAfterRaftHasCopiedIt(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.pass(1000)
+	b := newHarness(t, voters(3), nil)
+	b.runTicks(1000)
 	b.lead()
 	b.ack()
 	b.out = nil

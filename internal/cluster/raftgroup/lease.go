@@ -108,7 +108,7 @@ func (r *replica) observeTransfer(m *raftpb.Message) {
 // delayVote holds back the outgoing message m if sending it would break a promise, and reports
 // whether it did so.
 func (r *replica) delayVote(m *raftpb.Message) bool {
-	requests := m.GetType() == raftpb.MsgVote && string(m.Context) != powerCutContext
+	requests := m.GetType() == raftpb.MsgVote && string(m.Context) != powerLossContext
 	grants := m.GetType() == raftpb.MsgVoteResp && !m.GetReject()
 	if !requests && !grants {
 		return false

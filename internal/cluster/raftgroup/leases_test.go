@@ -8,68 +8,68 @@ import (
 )
 
 // advanceClock advances the clock by ms milliseconds without ticking.
-func (b *byHand) advance(ms int64) {
+func (b *harness) advanceClock(ms int64) {
 	b.now += ms
 	b.h.Now(b.now)
 	b.work()
 }
 
-func (b *byHand) hasLease() bool { return b.r.c.Reads.UseLease(Instant{Monotonic: b.now}) }
+func (b *harness) hasLease() bool { return b.r.c.Reads.UseLease(Instant{Monotonic: b.now}) }
 
 // startRound starts a read round and returns the request sent to replica 2.
-func (b *byHand) startRound() sentRound {
+func (b *harness) startRound() sentRound {
 	b.rounds = nil
 	b.read()
-	return b.asked()[0]
+	return b.takeRounds()[0]
 }
 
 // leaseHolder returns a leader that has just taken a lease.
-func leaseHolder(t *testing.T) *byHand {
+func leaseHolder(t *testing.T) *harness {
 	t.Helper()
 	b := leaderOf(t, voters(3))
-	if b.yes(b.startRound()); !b.hasLease() {
+	if b.confirm(b.startRound()); !b.hasLease() {
 		t.Fatal("the leader has no lease after a confirmed round")
 	}
 	return b
 }
 
 // promiser returns a follower that has just confirmed its leader, replica 2, in term 2.
-func promiser(t *testing.T) *byHand {
-	b := newByHand(t, voters(3), nil)
-	b.advance(1000)
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
+func promiser(t *testing.T) *harness {
+	b := newHarness(t, voters(3), nil)
+	b.advanceClock(1000)
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.work()
-	b.hearRound(2, 1, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
+	b.receiveRound(2, 1, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
 	return b
 }
 
 // campaign makes the replica a candidate, as if its election timeout had expired.
-func (b *byHand) campaign() {
+func (b *harness) campaign() {
 	_ = b.r.rn.Campaign()
 	b.r.markDirty()
 	b.work()
-	b.hear(newMessage(raftpb.MsgPreVoteResp, 3, b.r.term+1))
+	b.receive(newMessage(raftpb.MsgPreVoteResp, 3, b.r.term+1))
 	b.work()
 }
 
 // requestVote delivers a vote request for term 3 from replica 3.
-func (b *byHand) requestVote(context string) {
+func (b *harness) requestVote(context string) {
 	m := newMessage(raftpb.MsgVote, 3, 3)
 	m.Index = proto.Uint64(9)
 	m.LogTerm = proto.Uint64(2)
 	m.Context = []byte(context)
-	b.hear(m)
+	b.receive(m)
 	b.work()
 }
 
 // msUntilSent advances the clock until the replica sends a message of the given type, and returns
 // the elapsed time.
-func (b *byHand) msUntilSent(kind raftpb.MessageType) (ms int64) {
+func (b *harness) msUntilSent(kind raftpb.MessageType) (ms int64) {
 	for ; len(b.sent(kind)) == 0; ms++ {
 		if ms > 1000 {
 			b.t.Fatalf("the replica never sent a %v", kind)
 		}
-		b.advance(1)
+		b.advanceClock(1)
 		b.r.tickLease()
 		b.work()
 	}
@@ -81,7 +81,7 @@ func (b *byHand) msUntilSent(kind raftpb.MessageType) (ms int64) {
 func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 	var lease int64
 	for leader := leaseHolder(t); leader.hasLease(); lease++ {
-		leader.advance(1)
+		leader.advanceClock(1)
 	}
 	atLeast := lease * 125 / 100 // allow for a 25% faster clock on the voter
 
@@ -90,7 +90,7 @@ func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 	voter.requestVote("")
 	candidate := promiser(t)
 	candidate.campaign()
-	restarted := newByHand(t, voters(3), nil)
+	restarted := newHarness(t, voters(3), nil)
 	restarted.campaign()
 	for name, delay := range map[string]int64{
 		"vote":                         voter.msUntilSent(raftpb.MsgVoteResp),
@@ -105,8 +105,8 @@ func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 
 func TestLease_PromiseDoesNotDelayATransfer(t *testing.T) {
 	successor := promiser(t)
-	successor.hear(newMessage(raftpb.MsgTimeoutNow, 2, 2))
-	successor.hearRound(2, 2, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
+	successor.receive(newMessage(raftpb.MsgTimeoutNow, 2, 2))
+	successor.receiveRound(2, 2, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
 	if ms := successor.msUntilSent(raftpb.MsgVote); ms != 0 {
 		t.Errorf("the successor's vote request was delayed by %d ms, want 0", ms)
 	}
@@ -119,18 +119,18 @@ func TestLease_PromiseDoesNotDelayATransfer(t *testing.T) {
 
 func TestLease_IsLostWhenAnotherLeaderBecomesPossible(t *testing.T) {
 	demotion := Change{Demote: []uint64{2}}
-	for name, event := range map[string]func(*byHand){
-		"the leader enters a later term": func(b *byHand) { b.r.enterTerm(b.r.term + 1) },
-		"the leader starts a transfer":   func(b *byHand) { b.h.Transfer(testGroup, 2) },
-		"the members change":             func(b *byHand) { _ = b.h.Reconfigure(testGroup, demotion) },
+	for name, event := range map[string]func(*harness){
+		"the leader enters a later term": func(b *harness) { b.r.enterTerm(b.r.term + 1) },
+		"the leader starts a transfer":   func(b *harness) { b.h.Transfer(testGroup, 2) },
+		"the members change":             func(b *harness) { _ = b.h.Reconfigure(testGroup, demotion) },
 	} {
 		b := leaseHolder(t)
-		unanswered := b.startRound()
+		inFlight := b.startRound()
 		event(b)
 		if b.work(); b.hasLease() {
 			t.Errorf("%s, but it still holds the lease", name)
 		}
-		if b.yes(unanswered); b.hasLease() {
+		if b.confirm(inFlight); b.hasLease() {
 			t.Errorf("%s, but a late response granted a new lease", name)
 		}
 	}
@@ -143,20 +143,20 @@ func TestLease_IsNotTakenAgainAfterAFailedTransfer(t *testing.T) {
 	b.h.Transfer(testGroup, 2)
 	for range 30 {
 		b.beat()
-		b.pass(50)
+		b.runTicks(50)
 	}
 	if s := b.status(); !s.Leads || s.Transferring {
 		t.Fatalf("Status() = %+v, want a leader without a transfer", s)
 	}
 	w := b.read()
-	b.pass(50)
-	asked := b.asked()
-	if b.yes(asked[len(asked)-1]); !w.done || b.hasLease() {
+	b.runTicks(50)
+	asked := b.takeRounds()
+	if b.confirm(asked[len(asked)-1]); !w.done || b.hasLease() {
 		t.Errorf("read confirmed: %v, lease: %v; want a confirmed read without a lease", w.done, b.hasLease())
 	}
 }
 
-func TestLease_CountsFromTheQuestionOnBothClocks(t *testing.T) {
+func TestLease_IsMeasuredFromTheRequestOnBothClocks(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		elapsed Instant // between the request and the response
@@ -172,7 +172,7 @@ func TestLease_CountsFromTheQuestionOnBothClocks(t *testing.T) {
 		q := b.startRound()
 		now := Instant{b.now + c.elapsed.Monotonic, c.elapsed.Wall}
 		b.h.SetClocks(now)
-		b.yes(q)
+		b.confirm(q)
 		if got := b.r.c.Reads.UseLease(now); got != c.want {
 			t.Errorf("after %s, UseLease() = %v, want %v", c.name, got, c.want)
 		}
@@ -182,7 +182,7 @@ func TestLease_CountsFromTheQuestionOnBothClocks(t *testing.T) {
 func TestLease_IsNotTakenBeforeAllNodesKeepPromises(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	b.h.o.Leases = func() bool { return false }
-	if b.yes(b.startRound()); b.hasLease() {
+	if b.confirm(b.startRound()); b.hasLease() {
 		t.Error("the leader took a lease although Options.Leases returned false")
 	}
 }
@@ -192,10 +192,10 @@ func TestLease_IsRenewedOnlyWhileItIsUsed(t *testing.T) {
 	lastRead := b.now
 	for b.now < lastRead+2*renewForMs {
 		b.beat()
-		b.pass(50)
-		for _, q := range b.asked() {
+		b.runTicks(50)
+		for _, q := range b.takeRounds() {
 			if q.to == 3 { // one follower completes the quorum
-				b.yes(q)
+				b.confirm(q)
 			}
 		}
 		holds := b.h.LeaseEnd(testGroup) > b.now
@@ -207,23 +207,23 @@ func TestLease_IsRenewedOnlyWhileItIsUsed(t *testing.T) {
 	}
 }
 
-func TestLease_ReplicaThatHasJustStartedGivesNoVote(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestLease_ReplicaDoesNotVoteRightAfterStartup(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	ask := func() int {
 		for _, kind := range []raftpb.MessageType{raftpb.MsgPreVote, raftpb.MsgVote} {
 			m := newMessage(kind, 3, 3)
 			m.Index = proto.Uint64(9)
 			m.LogTerm = proto.Uint64(9)
-			b.hear(m)
+			b.receive(m)
 		}
 		b.work()
 		return len(b.sent(raftpb.MsgPreVoteResp)) + len(b.sent(raftpb.MsgVoteResp))
 	}
-	b.pass(550)
+	b.runTicks(550)
 	if ask() > 0 {
 		t.Error("the replica responded to a vote request within an election timeout of starting")
 	}
-	b.pass(50)
+	b.runTicks(50)
 	if ask() == 0 {
 		t.Error("the replica did not respond to vote requests an election timeout after starting")
 	}
@@ -231,14 +231,14 @@ func TestLease_ReplicaThatHasJustStartedGivesNoVote(t *testing.T) {
 
 // A response with a higher term would make a follower forget its leader, and it could then vote for
 // another candidate too early.
-func TestLease_FollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
+func TestLease_FollowerIgnoresResponsesWithHigherTerms(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.work()
 	for _, kind := range []raftpb.MessageType{raftpb.MsgPreVoteResp, raftpb.MsgVoteResp, raftpb.MsgAppResp, raftpb.MsgHeartbeatResp} {
 		m := newMessage(kind, 3, 9)
 		m.Reject = proto.Bool(true)
-		b.hear(m)
+		b.receive(m)
 		b.work()
 		if s := b.status(); s.Leader != 2 || s.Term != 2 {
 			t.Errorf("after a %v: leader = %d, term = %d; want 2 and 2", kind, s.Leader, s.Term)
@@ -248,23 +248,23 @@ func TestLease_FollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
 
 // In a group with a single voter, Raft serves ReadIndex requests immediately, even before the
 // leader knows what was committed before its restart. The host must hold such reads back.
-func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) {
+func TestLease_SoleVoterServesNoReadsUntilItCommitsInItsTerm(t *testing.T) {
 	conf := &Configuration{Voters: []uint64{1}, Learners: []uint64{2}, nodes: voters(2).nodes}
-	b := newByHand(t, conf, func(c *RaftConfig) {
+	b := newHarness(t, conf, func(c *RaftConfig) {
 		c.Entries = []Entry{{Type: RecordEntry, Term: 1, Index: 2, Payload: putEntry("k", "acknowledged")}}
 	})
 	b.slow = true
 	for range 100 {
-		b.pass(50)
+		b.runTicks(50)
 		if b.status().Leads {
 			break
 		}
 		b.h.Persisted(b.h.batch)
 	}
-	var w told
+	var w fakeWaiter
 	b.h.Read(testGroup, &w)
 	asks := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2), Entries: []*raftpb.Entry{{Data: []byte("12345678")}}}
-	b.hear(asks)
+	b.receive(asks)
 	b.work()
 	if w.done || len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
 		t.Fatalf("a read was served with %d entries applied, before the leader committed in its term", len(b.applied))
@@ -272,38 +272,38 @@ func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) 
 	b.slow = false
 	b.h.Persisted(b.h.batch)
 	b.work()
-	b.hear(asks)
+	b.receive(asks)
 	b.work()
-	answers := b.sent(raftpb.MsgReadIndexResp)
-	if !w.done || len(answers) != 1 || answers[0].GetIndex() < 2 || len(b.applied) != 1 {
+	responses := b.sent(raftpb.MsgReadIndexResp)
+	if !w.done || len(responses) != 1 || responses[0].GetIndex() < 2 || len(b.applied) != 1 {
 		t.Errorf("read = %+v, ReadIndex responses = %v, %d entries applied; want a completed read, one "+
-			"response with index 2 or higher, and 1", w, answers, len(b.applied))
+			"response with index 2 or higher, and 1", w, responses, len(b.applied))
 	}
 }
 
 // A duplicated MsgReadIndexResp must not confirm a follower's later round.
-func TestLease_ConfirmationCountsForItsOwnRoundAlone(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
+func TestLease_DuplicateResponseDoesNotConfirmALaterRound(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.work()
-	var first, second told
+	var first, second fakeWaiter
 	b.h.Read(testGroup, &first)
 	b.work()
 	confirm := newMessage(raftpb.MsgReadIndexResp, 2, 2)
 	confirm.Index = proto.Uint64(1)
 	confirm.Entries = b.sent(raftpb.MsgReadIndex)[0].GetEntries()
-	b.hear(confirm)
+	b.receive(confirm)
 	b.work()
 	b.h.Read(testGroup, &second)
 	b.work()
-	b.hear(confirm)
+	b.receive(confirm)
 	b.work()
 	if !first.done || second.done {
 		t.Errorf("after a duplicate response, first read done = %v, second read done = %v; want true and false",
 			first.done, second.done)
 	}
 	confirm.Entries = b.sent(raftpb.MsgReadIndex)[0].GetEntries()
-	b.hear(confirm)
+	b.receive(confirm)
 	b.work()
 	if !second.done {
 		t.Error("the second read was not completed by its own response")

@@ -46,7 +46,7 @@ func (r *replica) observe(m *raftpb.Message) {
 	if !isReply(m) || r.role != raft.StateLeader || m.GetTerm() != r.term || !r.conf.Has(m.GetFrom()) {
 		return
 	}
-	p := r.paceOf(m.GetFrom())
+	p := r.followerOf(m.GetFrom())
 	if !m.GetReject() {
 		p.applied = max(p.applied, m.GetCommit())
 		p.snapshotIndex = max(p.snapshotIndex, m.GetRejectHint())
@@ -60,7 +60,7 @@ func (r *replica) observe(m *raftpb.Message) {
 
 // isLoading reports whether a follower of this leader is loading a snapshot.
 func (r *replica) isLoading(id uint64) bool {
-	p := r.paces[id]
+	p := r.followers[id]
 	return p != nil && p.applied < p.snapshotIndex
 }
 

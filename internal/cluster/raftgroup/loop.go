@@ -43,9 +43,9 @@ type Loop struct {
 
 	// These fields handle entries that are slow to apply. See apply.go.
 	watchdog   *watchdog.Watchdog
-	hasApplied bool        // whether this iteration has applied a batch
-	detached   int         // number of batches still being applied by replaced goroutines
-	applied    chan *Batch // receives those batches as they finish
+	hasApplied bool                 // whether this iteration has applied a batch
+	detached   int                  // number of batches still being applied by replaced goroutines
+	applied    chan *CommittedBatch // receives those batches as they finish
 
 	// These fields track the LogRead in progress. See logread.go.
 	reader    sync.WaitGroup
@@ -64,13 +64,13 @@ func NewLoop(o Options) *Loop {
 		began := time.Now()
 		o.Clock = func() time.Duration { return time.Since(began) }
 	}
-	l := &Loop{applied: make(chan *Batch)}
+	l := &Loop{applied: make(chan *CommittedBatch)}
 	l.host = NewHost(o, 0)
 	l.o = &l.host.o
 	l.reserve = LogReserve(o.SegmentBytes, o.Partitions)
 	l.pause = l.sleep
 	l.arrivals = map[ring.NodeID]*arrivals{}
-	l.wait = newDiskWait(l.o, l.refuseRequests)
+	l.wait = newDiskWait(l.o, l.rejectRequests)
 	l.groupCommit.threshold = l.o.GroupCommitFrom
 
 	l.maxFrameBytes = l.o.InboxBytes
@@ -118,7 +118,7 @@ func (l *Loop) run() {
 	default:
 		l.o.Logger.Error("replication has stopped", "err", err)
 	}
-	l.end()
+	l.shutdown()
 }
 
 // serve runs one iteration for each wake-up or tick. It returns wal.ErrClosed once stop is closed.
@@ -175,7 +175,7 @@ func (l *Loop) sleep(d time.Duration) error {
 }
 
 // shutdown closes the inbox, waits for background work, and fails all pending requests.
-func (l *Loop) end() {
+func (l *Loop) shutdown() {
 	l.close()
 	for ; l.detached > 0; l.detached-- {
 		<-l.applied // the batch is still using its Machine
@@ -201,7 +201,7 @@ func (l *Loop) read(r Read) {
 		ok = l.host.ReadAt(r.Group, r.At, r.Waiter)
 	}
 	if !ok {
-		r.Waiter.Failed(l.env.Supervisor.Refusal(r.Group))
+		r.Waiter.Failed(l.env.Supervisor.RoutingError(r.Group))
 	}
 }
 
@@ -224,7 +224,7 @@ const publishEvery = 200 * time.Millisecond
 // periodically. Time spent waiting for log space counts as busy time.
 func (l *Loop) countIteration(began time.Time) {
 	now := time.Now()
-	l.host.counters.WorkerTurns++
+	l.host.counters.WorkerIterations++
 	l.host.counters.WorkerBusySeconds += now.Sub(began).Seconds()
 	if now.Sub(l.published) >= publishEvery {
 		l.published = now

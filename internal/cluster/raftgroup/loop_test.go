@@ -18,7 +18,7 @@ import (
 
 // fakeEnv implements all of a Loop's external dependencies, and records the calls that it receives
 // in events.
-type surroundings struct {
+type fakeEnv struct {
 	LogReader // never called
 
 	now     int64
@@ -31,17 +31,17 @@ type surroundings struct {
 	free, left    int64
 	limited       bool
 	paused        func() error
-	refuse        error
+	rejectWith    error
 	quietLog      bool
 }
 
-func (w *surroundings) tell(format string, args ...any) {
+func (w *fakeEnv) record(format string, args ...any) {
 	if !w.quietLog {
 		w.events = append(w.events, fmt.Sprintf(format, args...))
 	}
 }
 
-func (w *surroundings) AppendReserved(recs ...*wal.Record) (uint64, error) {
+func (w *fakeEnv) AppendReserved(recs ...*wal.Record) (uint64, error) {
 	switch {
 	case w.busy > 0:
 		w.busy--
@@ -54,43 +54,43 @@ func (w *surroundings) AppendReserved(recs ...*wal.Record) (uint64, error) {
 		w.appends = append(w.appends, *r)
 	}
 	w.pos++
-	w.tell("append")
+	w.record("append")
 	return w.pos, nil
 }
-func (w *surroundings) AppendedPos() uint64             { return w.pos }
-func (w *surroundings) DurablePos() uint64              { return w.durable }
-func (w *surroundings) Kick()                           { w.tell("kick") }
-func (w *surroundings) Flush(uint64) error              { w.tell("flush"); return nil }
-func (w *surroundings) Sync(context.Context) error      { w.tell("sync"); return nil }
-func (w *surroundings) FreeBytes() (int64, int64, bool) { return w.free, w.left, w.limited }
-func (w *surroundings) Prepare(size, _ int64) error {
+func (w *fakeEnv) AppendedPos() uint64             { return w.pos }
+func (w *fakeEnv) DurablePos() uint64              { return w.durable }
+func (w *fakeEnv) Kick()                           { w.record("kick") }
+func (w *fakeEnv) Flush(uint64) error              { w.record("flush"); return nil }
+func (w *fakeEnv) Sync(context.Context) error      { w.record("sync"); return nil }
+func (w *fakeEnv) FreeBytes() (int64, int64, bool) { return w.free, w.left, w.limited }
+func (w *fakeEnv) Prepare(size, _ int64) error {
 	if w.limited && size > w.free+w.left {
 		return wal.ErrNoSpace
 	}
 	return nil
 }
 
-func (w *surroundings) UnknownGroup(*Message) {}
-func (w *surroundings) Refusal(uint32) error  { return errors.New("not here") }
-func (w *surroundings) NoSpace(_ uint32, lacks bool) error {
-	w.tell("no space, lacks %v", lacks)
-	return w.refuse
+func (w *fakeEnv) UnknownGroup(*Message)     {}
+func (w *fakeEnv) RoutingError(uint32) error { return errors.New("not here") }
+func (w *fakeEnv) NoSpace(_ uint32, lacks bool) error {
+	w.record("no space, lacks %v", lacks)
+	return w.rejectWith
 }
-func (w *surroundings) Full(full bool, _ int64) { w.tell("full %v", full) }
-func (w *surroundings) Stalled(stalled bool)    { w.tell("stalled %v", stalled) }
-func (w *surroundings) Maintain()               { w.tell("maintain") }
-func (w *surroundings) SendParts(to ring.NodeID, _ ...[]byte) bool {
-	w.tell("send %d", to[0])
+func (w *fakeEnv) Full(full bool, _ int64) { w.record("full %v", full) }
+func (w *fakeEnv) Stalled(stalled bool)    { w.record("stalled %v", stalled) }
+func (w *fakeEnv) Maintain()               { w.record("maintain") }
+func (w *fakeEnv) SendParts(to ring.NodeID, _ ...[]byte) bool {
+	w.record("send %d", to[0])
 	return true
 }
-func (w *surroundings) SendUrgent(to ring.NodeID, _ ...[]byte) bool { return w.SendParts(to) }
-func (w *surroundings) SendLarge(to ring.NodeID, _ []byte, _ ...[]byte) bool {
-	w.tell("send %d", to[0])
+func (w *fakeEnv) SendUrgent(to ring.NodeID, _ ...[]byte) bool { return w.SendParts(to) }
+func (w *fakeEnv) SendLarge(to ring.NodeID, _ []byte, _ ...[]byte) bool {
+	w.record("send %d", to[0])
 	return true
 }
-func (w *surroundings) Changed(uint32) {}
-func (w *surroundings) Pause(time.Duration) error {
-	w.tell("pause")
+func (w *fakeEnv) Changed(uint32) {}
+func (w *fakeEnv) Pause(time.Duration) error {
+	w.record("pause")
 	if w.paused != nil {
 		return w.paused()
 	}
@@ -105,7 +105,7 @@ func (m *indexMachine) Apply(index, _ uint64, _ []byte, _ Waiter) error {
 	return nil
 }
 func (m *indexMachine) Advance(uint64, uint64, *Configuration) {}
-func (m *indexMachine) Refusal(err error) error                { return err }
+func (m *indexMachine) ClientError(err error) error            { return err }
 
 type waiter struct {
 	done   bool
@@ -117,7 +117,7 @@ func (w *waiter) Failed(err error) { w.failed = err }
 
 // drive returns a loop that hosts replica 1 of a group with count voters. The loop is not running,
 // so the test must execute each iteration itself.
-func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMachine) {
+func drive(t testing.TB, w *fakeEnv, count int, o Options) (*Loop, *indexMachine) {
 	t.Helper()
 	o.Partitions = 1
 	o.Clock = func() time.Duration { return time.Duration(w.now) * time.Millisecond }
@@ -139,7 +139,7 @@ func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMa
 // anEntry returns an arbitrary valid entry.
 func anEntry() []byte { return []byte("a write") }
 
-func (w *surroundings) turn(t testing.TB, d *Loop) {
+func (w *fakeEnv) iterate(t testing.TB, d *Loop) {
 	t.Helper()
 	if err := d.iterate(); err != nil {
 		t.Fatal(err)
@@ -147,11 +147,11 @@ func (w *surroundings) turn(t testing.TB, d *Loop) {
 }
 
 // iterateUntilLeader runs iterations until the sole voter has become the leader and accepts writes.
-func takeTurnsUntilItLeads(t testing.TB, w *surroundings, d *Loop) {
+func iterateUntilLeader(t testing.TB, w *fakeEnv, d *Loop) {
 	t.Helper()
 	for range 20 {
 		w.now += 50
-		w.turn(t, d)
+		w.iterate(t, d)
 		w.durable = w.pos
 	}
 	if st, _ := d.host.Status(1); !st.Leads {
@@ -160,46 +160,46 @@ func takeTurnsUntilItLeads(t testing.TB, w *surroundings, d *Loop) {
 	w.events = nil
 }
 
-func TestLoop_PauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
-	w := &surroundings{now: 60_000}
+func TestLoop_SkipsTicksAfterAPauseButNotAtStartup(t *testing.T) {
+	w := &fakeEnv{now: 60_000}
 	d, _ := drive(t, w, 3, Options{})
-	w.turn(t, d)
+	w.iterate(t, d)
 	if n := d.host.counters.WorkerSkippedTicks; n != 0 {
 		t.Errorf("%d ticks were skipped at startup, want 0", n)
 	}
 	w.now += 1000
-	w.turn(t, d)
+	w.iterate(t, d)
 	if n := d.host.counters.WorkerSkippedTicks; n != 20-MaxTicks {
 		t.Errorf("%d ticks were skipped after a pause of 20 ticks, want %d", n, 20-MaxTicks)
 	}
 }
 
 func TestLoop_NothingIsAcknowledgedBeforeItIsDurable(t *testing.T) {
-	w := &surroundings{}
+	w := &fakeEnv{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
-	takeTurnsUntilItLeads(t, w, d)
+	iterateUntilLeader(t, w, d)
 	var done waiter
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &done}}
 	for range 3 {
-		w.turn(t, d)
+		w.iterate(t, d)
 	}
 	if done.done {
 		t.Fatal("the write was acknowledged before its record was durable")
 	}
 	w.durable = w.pos
-	w.turn(t, d)
+	w.iterate(t, d)
 	if !done.done {
 		t.Errorf("the write was not acknowledged after its record became durable (error %v)", done.failed)
 	}
 }
 
-func TestLoop_MessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
-	w := &surroundings{}
+func TestLoop_SendsMessagesInNodeOrder(t *testing.T) {
+	w := &fakeEnv{}
 	d, _ := drive(t, w, 5, Options{Policy: wal.Always})
 	// Run long enough for the replica to start an election.
 	for range 40 {
 		w.now += 50
-		w.turn(t, d)
+		w.iterate(t, d)
 		w.durable = w.pos
 	}
 	first := slices.IndexFunc(w.events, func(e string) bool { return e[0] == 's' })
@@ -208,31 +208,31 @@ func TestLoop_MessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
 	}
 }
 
-func TestLoop_PolicyThatDoesNotWaitForTheDiskAnswersInTheSameTurn(t *testing.T) {
-	w := &surroundings{}
+func TestLoop_WeakPolicyAcknowledgesInTheSameIteration(t *testing.T) {
+	w := &fakeEnv{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.EverySec})
-	takeTurnsUntilItLeads(t, w, d)
+	iterateUntilLeader(t, w, d)
 	var done waiter
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &done}}
-	w.turn(t, d)
+	w.iterate(t, d)
 	if want := []string{"maintain", "append", "flush"}; !done.done || !slices.Equal(w.events[:3], want) {
 		t.Errorf("done = %v after events %v, want true after %v", done.done, w.events, want)
 	}
 }
 
-func TestTurn_WaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
-	w := &surroundings{}
+func TestTurn_RetriesAppendsWhileTheLogIsBusy(t *testing.T) {
+	w := &fakeEnv{}
 	d, m := drive(t, w, 1, Options{Policy: wal.Always})
-	takeTurnsUntilItLeads(t, w, d)
+	iterateUntilLeader(t, w, d)
 	before := len(m.applied)
 	w.busy = 2
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
-	w.turn(t, d)
+	w.iterate(t, d)
 	if want := []string{"maintain", "flush", "pause", "flush", "pause", "append", "kick"}; !slices.Equal(w.events, want) {
 		t.Errorf("events = %v, want %v", w.events, want)
 	}
 	w.durable = w.pos
-	w.turn(t, d)
+	w.iterate(t, d)
 	if len(m.applied) != before+1 {
 		t.Errorf("%d entries were applied, want 1", len(m.applied)-before)
 	}
@@ -244,17 +244,17 @@ func TestTurn_WaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
 	}
 }
 
-func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
-	w := &surroundings{}
+func TestDisk_BacklogIsAppendedInOrder(t *testing.T) {
+	w := &fakeEnv{}
 	d, m := drive(t, w, 1, Options{Policy: wal.Always})
-	takeTurnsUntilItLeads(t, w, d)
+	iterateUntilLeader(t, w, d)
 	before := len(m.applied)
 	logged := len(w.appends)
 	w.noSpace = 2
 	// The second write arrives while the first is in the backlog, and must not overtake it.
 	for range 2 {
 		w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
-		w.turn(t, d)
+		w.iterate(t, d)
 		if !d.HasBacklog() {
 			t.Fatal("HasBacklog() = false while the log is full, want true")
 		}
@@ -263,13 +263,13 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 		t.Errorf("Record() = %v while there is a backlog, want wal.ErrNoSpace", err)
 	}
 	w.durable = w.pos
-	w.turn(t, d)
+	w.iterate(t, d)
 	if d.HasBacklog() {
 		t.Fatal("HasBacklog() = true after space became available, want false")
 	}
 	w.durable = w.pos
-	w.turn(t, d)
-	w.turn(t, d)
+	w.iterate(t, d)
+	w.iterate(t, d)
 	if len(m.applied) != before+2 || !slices.IsSorted(m.applied) {
 		t.Errorf("applied indexes = %v, want two in ascending order", m.applied[before:])
 	}
@@ -287,69 +287,69 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	}
 }
 
-func TestDisk_FullDiskRefusesProposalsAndReportsItsRecovery(t *testing.T) {
-	w := &surroundings{}
+func TestDisk_FullDiskRejectsProposalsAndReportsItsRecovery(t *testing.T) {
+	w := &fakeEnv{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
-	takeTurnsUntilItLeads(t, w, d)
+	iterateUntilLeader(t, w, d)
 	w.limited = true
 	w.free = 10
 	w.left = d.reserve
-	w.refuse = wal.ErrNoSpace
-	var lacks waiter
-	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &lacks}}
-	w.turn(t, d)
-	if !errors.Is(lacks.failed, wal.ErrNoSpace) {
-		t.Errorf("the proposal's error is %v, want wal.ErrNoSpace", lacks.failed)
+	w.rejectWith = wal.ErrNoSpace
+	var rejected waiter
+	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &rejected}}
+	w.iterate(t, d)
+	if !errors.Is(rejected.failed, wal.ErrNoSpace) {
+		t.Errorf("the proposal's error is %v, want wal.ErrNoSpace", rejected.failed)
 	}
 	// This is more free space than before, but not enough to leave the full state.
 	w.free = d.reserve / 2
-	w.turn(t, d)
+	w.iterate(t, d)
 	w.limited = false
-	w.turn(t, d)
+	w.iterate(t, d)
 	if want := []string{"full true", "no space, lacks true", "maintain", "maintain", "full false", "maintain"}; !slices.Equal(w.events, want) {
 		t.Errorf("events = %v, want %v", w.events, want)
 	}
 }
 
-func TestDisk_HasMoreTimeForALargeValue(t *testing.T) {
-	w := &surroundings{}
+func TestDisk_StallTimeoutScalesWithRecordSize(t *testing.T) {
+	w := &fakeEnv{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
-	takeTurnsUntilItLeads(t, w, d)
+	iterateUntilLeader(t, w, d)
 	w.in.proposals = []Proposal{{Group: 1, Entry: make([]byte, 16<<20)}}
-	w.turn(t, d)
+	w.iterate(t, d)
 	w.now += 2 * stallTimeoutMs // 4 MiB/s
-	w.turn(t, d)
+	w.iterate(t, d)
 	if slices.Contains(w.events, "stalled true") {
 		t.Error("a disk that writes 4 MiB/s was reported as stalled")
 	}
 	w.now += stallTimeoutMs
-	w.turn(t, d)
+	w.iterate(t, d)
 	if !slices.Contains(w.events, "stalled true") {
 		t.Errorf("events = %v, want a stall to be reported", w.events)
 	}
 }
 
-func TestDisk_ThatDoesNotAnswerIsNoticed(t *testing.T) {
-	w := &surroundings{}
+func TestDisk_StallIsDetected(t *testing.T) {
+	w := &fakeEnv{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
-	takeTurnsUntilItLeads(t, w, d)
+	iterateUntilLeader(t, w, d)
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
-	w.turn(t, d)
+	w.iterate(t, d)
 	w.now += stallTimeoutMs
-	w.turn(t, d)
+	w.iterate(t, d)
 	if slices.Contains(w.events, "stalled true") {
 		t.Error("a stall was reported before stallTimeoutMs was exceeded")
 	}
 	w.now++
-	w.turn(t, d)
+	w.iterate(t, d)
 	w.durable = w.pos
-	w.turn(t, d)
+	w.iterate(t, d)
 	if i := slices.Index(w.events, "stalled true"); i < 0 || !slices.Contains(w.events[i:], "stalled false") {
 		t.Errorf("events = %v, want a stall followed by a recovery", w.events)
 	}
 }
 
-func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
+func TestDisks_RejectWritesThatCannotBeCommitted(t *testing.T) {
 	var all []Replica
 	for i := range 3 {
 		all = append(all, Replica{ID: uint64(i + 1), Node: ring.NodeID{byte(i + 1)}, Role: Voter})
@@ -369,7 +369,7 @@ func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
 	} {
 		disks := Disks{Self: ring.NodeID{1}, Full: slices.Contains(c.full, 1), FullMs: c.fullMs, TransferMs: 1000,
 			PeerFull: func(n ring.NodeID) bool { return slices.Contains(c.full, n[0]) }}
-		if got := disks.Refusal(conf); !errors.Is(got, c.want) {
+		if got := disks.WriteError(conf); !errors.Is(got, c.want) {
 			t.Errorf("with nodes %v full for %d ms, WriteError() = %v, want %v", c.full, c.fullMs, got, c.want)
 		}
 	}
@@ -378,12 +378,12 @@ func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
 // The loop itself must not allocate during an iteration. The host's allocations for a write are not
 // measured here.
 func TestTurn_AllocatesNothing(t *testing.T) {
-	w := &surroundings{quietLog: true}
+	w := &fakeEnv{quietLog: true}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
 	call := func() {}
 	if n := testing.AllocsPerRun(100, func() {
 		w.in.calls = append(w.in.calls, call)
-		w.turn(t, d)
+		w.iterate(t, d)
 	}); n != 0 {
 		t.Errorf("an iteration made %v allocations, want 0", n)
 	}
@@ -401,10 +401,10 @@ func appendFrom(term, index uint64, entries ...[]byte) Frame {
 	return Frame{From: ring.NodeID{2}, Data: AppendMessage(nil, 1, m)}
 }
 
-func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
-	w := &surroundings{}
+func TestDisk_ReplicatedWritesUseAtMostHalfOfTheReserve(t *testing.T) {
+	w := &fakeEnv{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
-	w.turn(t, d)
+	w.iterate(t, d)
 	w.limited = true
 	w.left = d.reserve
 	const size = 64 << 10
@@ -412,7 +412,7 @@ func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 		w.in.frames = append(w.in.frames, appendFrom(1, 1+i, bytes.Repeat([]byte{1}, size)))
 	}
 	before := len(w.appends)
-	w.turn(t, d)
+	w.iterate(t, d)
 	used := int64(0)
 	for _, r := range w.appends[before:] {
 		used += int64(len(r.Payload)) + recordOverhead
@@ -425,15 +425,15 @@ func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 
 // A follower that has no space for the writes in an append must still respond, so that its log can
 // be truncated up to the index at which it matches the leader's log.
-func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
-	w := &surroundings{}
+func TestDisk_FullFollowerStillRespondsToAppends(t *testing.T) {
+	w := &fakeEnv{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
-	w.turn(t, d)
+	w.iterate(t, d)
 	w.limited = true
 	w.left = d.reserve / 2
 	before := len(w.appends)
 	w.in.frames = []Frame{appendFrom(2, 1, nil, anEntry())} // a new leader's empty entry, then a write
-	w.turn(t, d)
+	w.iterate(t, d)
 	var types []uint8
 	for _, r := range w.appends[before:] {
 		types = append(types, r.Type)
@@ -443,7 +443,7 @@ func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 	}
 	w.events = nil
 	w.durable = w.pos
-	w.turn(t, d)
+	w.iterate(t, d)
 	if !slices.Contains(w.events, "send 2") {
 		t.Errorf("events = %v, want a response to the leader", w.events)
 	}

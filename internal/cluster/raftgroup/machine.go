@@ -25,15 +25,15 @@ type Machine interface {
 	// ClientError converts the reason for a failure into the error that is passed to the waiter,
 	// for example by adding the leader's address. reason is ErrNotLeader, ErrUnknown, ErrTimeout,
 	// or an error returned by Apply or by the Gate.
-	Refusal(reason error) error
+	ClientError(reason error) error
 }
 
 // RejectedError is returned by Machine.Apply to reject an entry. It is reported only to the entry's
 // waiter and does not stop the host. All replicas must reject the same entries. A RejectedError
 // must not be wrapped.
-type RefusedError string
+type RejectedError string
 
-func (e RefusedError) Error() string { return string(e) }
+func (e RejectedError) Error() string { return string(e) }
 
 // The remaining interfaces in this file are optional. A group that does not use them appends
 // proposals unchanged, in arrival order.
@@ -55,7 +55,7 @@ type Gate interface {
 	HasReleased() bool
 	// MayReject reports whether the Machine might reject an entry that is appended now. Such an
 	// entry is never acknowledged early.
-	MayRefuse() bool
+	MayReject() bool
 	// Appended is called on every replica when an entry is appended to the log. The entry replaces
 	// any existing entries at or after index. entry is nil for Raft's internal entries.
 	Appended(index uint64, entry []byte)

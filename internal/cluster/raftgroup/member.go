@@ -168,4 +168,4 @@ func (f applyFunc) Apply(_, _ uint64, entry []byte, w Waiter) error {
 }
 
 func (applyFunc) Advance(uint64, uint64, *Configuration) {}
-func (applyFunc) Refusal(reason error) error             { return reason }
+func (applyFunc) ClientError(reason error) error         { return reason }

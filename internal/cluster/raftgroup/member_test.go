@@ -22,11 +22,11 @@ var _ Transport = (*transport.Transport)(nil)
 // Transport.
 type counter struct {
 	*Member
-	id     ring.NodeID
-	fs     *vfs.Mem
-	peers  *sync.Map
-	cutOff atomic.Bool
-	count  int
+	id       ring.NodeID
+	fs       *vfs.Mem
+	peers    *sync.Map
+	isolated atomic.Bool
+	count    int
 }
 
 func (c *counter) SendUrgent(to ring.NodeID, parts ...[]byte) bool { return c.SendParts(to, parts...) }
@@ -35,7 +35,7 @@ func (c *counter) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
 }
 func (c *counter) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	peer, ok := c.peers.Load(to)
-	if ok && !c.cutOff.Load() && !peer.(*counter).cutOff.Load() {
+	if ok && !c.isolated.Load() && !peer.(*counter).isolated.Load() {
 		frame := slices.Concat(parts...)
 		peer.(*counter).Receive(c.id, frame)
 		clear(frame) // mimic package transport, which reuses its buffers
@@ -78,7 +78,7 @@ func leaderAmong(all []*counter) *counter {
 	return all[slices.IndexFunc(all, func(c *counter) bool { return c.Leader() == c.id })]
 }
 
-func TestMember_AcknowledgedWritesSurviveAPowerCutOfAllNodes(t *testing.T) {
+func TestMember_AcknowledgedWritesSurvivePowerLossOnAllNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, leader := threeCounters(t)
 		for want := 1; want <= 5; want++ {
@@ -111,7 +111,7 @@ func TestMember_AcknowledgedWritesSurviveAPowerCutOfAllNodes(t *testing.T) {
 func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, old := threeCounters(t)
-		old.cutOff.Store(true)
+		old.isolated.Store(true)
 		if _, err := old.Propose([]byte("+")); !errors.Is(err, ErrUnknown) {
 			t.Errorf("Propose() on the isolated leader returned %v, want ErrUnknown", err)
 		}
@@ -121,7 +121,7 @@ func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
 		if got, err := leaderAmong(all).Propose([]byte("+")); got != 1 || err != nil {
 			t.Errorf("Propose() on the new leader = %v, %v; want 1, nil", got, err)
 		}
-		old.cutOff.Store(false)
+		old.isolated.Store(false)
 		leaderAmong(all)
 		var got int
 		if err := old.Read(func() { got = old.count }); got != 1 || err != nil {
@@ -133,7 +133,7 @@ func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
 	})
 }
 
-func TestMember_RefusesANonMemberAndAnEmptyEntry(t *testing.T) {
+func TestMember_RejectsANonMemberAndAnEmptyEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if _, err := Open(MemberConfig{Dir: "log", FS: vfs.NewMem(), Self: nodeID(4), Members: []ring.NodeID{{1}}}); err == nil {
 			t.Error("Open() succeeded for a node that is not a member, want an error")
@@ -156,7 +156,7 @@ func (m slowMachine) Apply(uint64, uint64, []byte, Waiter) error {
 	return nil
 }
 
-func TestLoop_LongApplyStopsNoOtherGroup(t *testing.T) {
+func TestLoop_SlowApplyDoesNotBlockOtherGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := NewLoop(Options{})
 		stop := make(chan struct{})
@@ -195,7 +195,7 @@ func TestLoop_LongApplyStopsNoOtherGroup(t *testing.T) {
 	})
 }
 
-func TestInbox_ReceiveWaitsWhileTooManyFramesDo(t *testing.T) {
+func TestInbox_ReceiveBlocksWhileTheInboxIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := NewLoop(Options{InboxBytes: 10})
 		var received atomic.Int64

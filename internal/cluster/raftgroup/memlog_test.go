@@ -12,7 +12,7 @@ import (
 
 // The in-memory log must stay bounded even if one follower never acknowledges anything.
 func TestMemoryLog_IsBounded(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.lead()
 	b.ack()
 	for range 200 {
@@ -20,7 +20,7 @@ func TestMemoryLog_IsBounded(t *testing.T) {
 		b.work()
 		b.ack()
 		b.beat()
-		b.pass(50)
+		b.runTicks(50)
 	}
 	if most := b.h.o.CatchUpBytes + 10_000; b.h.LogBytes() > most {
 		t.Errorf("LogBytes() = %d, want at most %d", b.h.LogBytes(), most)
@@ -29,19 +29,19 @@ func TestMemoryLog_IsBounded(t *testing.T) {
 
 // A large entry must stay in memory until every active replica has acknowledged it, and no longer.
 func TestMemoryLog_LargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.lead()
-	b.acksOf(2, 3)
+	b.ackFrom(2, 3)
 	size := int(b.h.o.KeepBytes) * 4
 	last := b.propose(strings.Repeat("x", size))
-	b.ackOf(2, last)
-	b.pass(100)
+	b.ackUpTo(2, last)
+	b.runTicks(100)
 	if b.r.applied != last || b.h.LogBytes() < int64(size) {
 		t.Fatalf("applied index %d of %d, LogBytes() = %d; want the entry applied and retained for replica 3",
 			b.r.applied, last, b.h.LogBytes())
 	}
-	b.ackOf(3, last)
-	b.pass(100)
+	b.ackUpTo(3, last)
+	b.runTicks(100)
 	if b.h.LogBytes() >= int64(size) {
 		t.Errorf("LogBytes() = %d after all replicas acknowledged the entry, want it released", b.h.LogBytes())
 	}
@@ -49,7 +49,7 @@ func TestMemoryLog_LargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T)
 
 // memLog must honor the raft.Storage contract at the boundaries of its index range, after every
 // kind of modification.
-func TestMemoryLog_WorksAtItsEdges(t *testing.T) {
+func TestMemoryLog_HandlesRangeBoundaries(t *testing.T) {
 	var l memLog
 	entries := func(term uint64, indexes ...uint64) (all []*raftpb.Entry) {
 		for _, i := range indexes {

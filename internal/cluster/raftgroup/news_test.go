@@ -8,16 +8,16 @@ import (
 )
 
 // ackUpTo makes replica id acknowledge the log up to index.
-func (b *byHand) ackOf(id, index uint64) {
+func (b *harness) ackUpTo(id, index uint64) {
 	b.t.Helper()
 	m := newMessage(raftpb.MsgAppResp, id, b.status().Term)
 	m.Index = proto.Uint64(index)
-	b.hear(m)
+	b.receive(m)
 	b.work()
 }
 
 // propose makes the leader append an entry, and returns the entry's index.
-func (b *byHand) propose(value string) uint64 {
+func (b *harness) propose(value string) uint64 {
 	b.t.Helper()
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", value)})
 	b.work()
@@ -26,7 +26,7 @@ func (b *byHand) propose(value string) uint64 {
 
 // sentNotices consumes the sent appends. It returns the commit indexes in the empty ones, by
 // recipient.
-func (b *byHand) newsTo() map[uint64][]uint64 {
+func (b *harness) sentNotices() map[uint64][]uint64 {
 	news := map[uint64][]uint64{}
 	for _, m := range b.sent(raftpb.MsgApp) {
 		if len(m.GetEntries()) == 0 {
@@ -37,35 +37,35 @@ func (b *byHand) newsTo() map[uint64][]uint64 {
 }
 
 // leading returns the leader of a group of three in which all replicas are up to date.
-func leading(t *testing.T) *byHand {
-	b := newByHand(t, voters(3), nil)
+func leading(t *testing.T) *harness {
+	b := newHarness(t, voters(3), nil)
 	b.lead()
-	b.acksOf(2, 3)
-	b.newsTo()
+	b.ackFrom(2, 3)
+	b.sentNotices()
 	return b
 }
 
 func TestCommitNotice_CommitOfTheNewestEntryIsSentImmediately(t *testing.T) {
 	b := leading(t)
 	index := b.propose("a")
-	b.newsTo()
-	b.ackOf(2, index)
-	if news := b.newsTo(); len(news[2]) != 1 || len(news[3]) != 1 || news[2][0] != index || news[3][0] != index {
+	b.sentNotices()
+	b.ackUpTo(2, index)
+	if news := b.sentNotices(); len(news[2]) != 1 || len(news[3]) != 1 || news[2][0] != index || news[3][0] != index {
 		t.Errorf("commit notices = %v, want %d once for each follower", news, index)
 	}
 }
 
-func TestCommitNotice_NewsOfACommitWaitForThoseOfTheEntriesBehindIt(t *testing.T) {
+func TestCommitNotice_IsSkippedWhileLaterEntriesAreUncommitted(t *testing.T) {
 	b := leading(t)
 	first := b.propose("a")
 	second := b.propose("b")
-	b.newsTo()
-	b.ackOf(2, first)
-	if news := b.newsTo(); len(news) != 0 {
+	b.sentNotices()
+	b.ackUpTo(2, first)
+	if news := b.sentNotices(); len(news) != 0 {
 		t.Errorf("commit notices = %v while an entry is uncommitted, want none", news)
 	}
-	b.ackOf(3, second)
-	if news := b.newsTo(); len(news[2]) != 1 || news[2][0] != second {
+	b.ackUpTo(3, second)
+	if news := b.sentNotices(); len(news[2]) != 1 || news[2][0] != second {
 		t.Errorf("commit notices = %v, want only %d for replica 2", news, second)
 	}
 }
@@ -77,10 +77,10 @@ func TestCommitNotice_TwoInARowAreNeverBothSkipped(t *testing.T) {
 	first := b.propose("a")
 	second := b.propose("b")
 	b.propose("c")
-	b.newsTo()
-	b.ackOf(2, first)
-	b.ackOf(2, second)
-	if news := b.newsTo(); len(news[3]) != 1 || news[3][0] != second {
+	b.sentNotices()
+	b.ackUpTo(2, first)
+	b.ackUpTo(2, second)
+	if news := b.sentNotices(); len(news[3]) != 1 || news[3][0] != second {
 		t.Errorf("commit notices = %v, want only %d for replica 3", news, second)
 	}
 }
@@ -91,23 +91,23 @@ func TestCommitNotice_FollowerIsAskedForALostAcknowledgement(t *testing.T) {
 	b := leading(t)
 	b.propose("a")
 	for range 3 {
-		b.newsTo()
+		b.sentNotices()
 		b.sent(raftpb.MsgHeartbeat)
-		b.pass(200)
+		b.runTicks(200)
 		b.beat()
-		if news := b.newsTo(); len(news[2]) == 0 {
+		if news := b.sentNotices(); len(news[2]) == 0 {
 			t.Fatal("no empty append was sent to a live follower that is behind")
 		}
 	}
 }
 
-func TestCommitNotice_AppendInTheSameBreathCarriesTheNews(t *testing.T) {
+func TestCommitNotice_IsMergedIntoTheNextAppend(t *testing.T) {
 	b := leading(t)
 	index := b.propose("a")
-	b.newsTo()
+	b.sentNotices()
 	m := newMessage(raftpb.MsgAppResp, 2, b.status().Term)
 	m.Index = proto.Uint64(index)
-	b.hear(m)
+	b.receive(m)
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "b")})
 	b.work()
 	for _, m := range b.sent(raftpb.MsgApp) {

@@ -121,14 +121,14 @@ func (n *node) turn() {
 	if err := n.host.Work(&n.fx); err != nil {
 		n.w.t.Fatalf("node %d: %v", n.index, err)
 	}
-	n.carryOut()
+	n.executeEffects()
 }
 
-func (n *node) carryOut() {
+func (n *node) executeEffects() {
 	fx := &n.fx
 	if len(fx.Records) > 0 && n.w.weakFsync {
 		n.append(fx.Records...)
-		if fx.Sync || !slices.Contains(n.w.forgetful, n) {
+		if fx.Sync || !slices.Contains(n.w.lossy, n) {
 			n.sync()
 		}
 		n.host.Persisted(fx.Batch)
@@ -268,7 +268,7 @@ func (n *node) start() {
 	}
 	n.add(r.RaftConfig())
 	if w.weakFsync {
-		n.host.AfterPowerCut(testGroup, hard.Term)
+		n.host.AfterPowerLoss(testGroup, hard.Term)
 	}
 }
 
@@ -325,7 +325,7 @@ func (d *disk) prune() { d.files = d.files[max(0, len(d.files)-keepFiles):] }
 
 // truncateLog truncates the log as package node does, but to a random point within the allowed
 // range.
-func (n *node) shorten() {
+func (n *node) truncateLog() {
 	if n.w.now < n.disk.stalledUntil {
 		return
 	}
@@ -525,6 +525,6 @@ func (m *machine) Advance(index, term uint64, conf *Configuration) {
 	m.n.w.witness.reached(m)
 }
 
-func (m *machine) Refusal(err error) error { return err }
+func (m *machine) ClientError(err error) error { return err }
 
-var errEnded = errors.New("the node has crashed")
+var errCrashed = errors.New("the node has crashed")

@@ -13,7 +13,7 @@ import (
 )
 
 // restored runs recovery on recs, as at startup, and returns the payloads of the committed entries.
-func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (handed []string, r *Recovery) {
+func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (committed []string, r *Recovery) {
 	t.Helper()
 	r = NewRecovery(testGroup, base)
 	for i := range recs {
@@ -21,20 +21,20 @@ func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (handed []stri
 			t.Fatal(err)
 		}
 		for e := r.Next(); e != nil; e = r.Next() {
-			handed = append(handed, string(e.Payload))
+			committed = append(committed, string(e.Payload))
 		}
 	}
 	if err := r.Finish(); err != nil {
 		t.Fatal(err)
 	}
-	return handed, r
+	return committed, r
 }
 
 // Raft's commit index may refer to entries that overwrite existing log entries but have not been
 // recorded yet. StateRecords must not use that index, or recovery would apply the overwritten
 // entries.
 func TestRaft_RewrittenHardStateCommitsNoOverwrittenEntry(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.appends(2, 2, 1, 1, 1, 2, 2)
 	b.work()
 	b.appends(3, 3, 1, 1, 3, 3, 3) // overwrites and commits indexes 2 and 3
@@ -63,11 +63,11 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 		"another entry is committed": {true, ErrNotLeader},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newByHand(t, voters(3), nil)
+			b := newHarness(t, voters(3), nil)
 			term := b.lead()
 			b.ack()
 			first := b.status().Last + 1
-			var w told
+			var w fakeWaiter
 			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "another")})
 			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "another")})
 			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
@@ -93,11 +93,11 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 }
 
 // A new leader's first entry is empty. Committing it must still reject a proposal that it replaced.
-func TestRaft_ProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestRaft_ProposalReplacedByAnEmptyEntryIsRejected(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	term := b.lead()
 	b.ack()
-	var w told
+	var w fakeWaiter
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
 	b.work()
 	last := b.status().Last
@@ -107,7 +107,7 @@ func TestRaft_ProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
 	m.Commit = &last
 	next := term + 1
 	m.Entries = []*raftpb.Entry{{Type: raftpb.EntryNormal.Enum(), Term: &next, Index: &last}}
-	b.hear(m)
+	b.receive(m)
 	b.work()
 	if !errors.Is(w.err, ErrNotLeader) {
 		t.Errorf("the proposal failed with %v, want ErrNotLeader", w.err)
@@ -116,11 +116,11 @@ func TestRaft_ProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
 
 // A replica that regains leadership may have had its pending entries overwritten in the meantime,
 // and may never append anything at their indexes. Their proposals must fail anyway.
-func TestRaft_ProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestRaft_OverwrittenProposalsFailAfterReelection(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	term := b.lead()
 	b.ack()
-	ws := make([]told, 3)
+	ws := make([]fakeWaiter, 3)
 	for i := range ws {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &ws[i]})
 	}
@@ -131,7 +131,7 @@ func TestRaft_ProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
 	for range 60 {
 		b.ack()
 		b.beat()
-		b.pass(50)
+		b.runTicks(50)
 	}
 	for i := range ws {
 		if ws[i].err == nil {
@@ -142,8 +142,8 @@ func TestRaft_ProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
 
 // An invalid configuration change must not be proposed, because it would stop every replica that
 // applies it.
-func TestRaft_ChangeThatCannotBeMadeIsRefused(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestRaft_InvalidConfigurationChangeIsRejected(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.lead()
 	b.ack()
 	last := b.status().Last
@@ -158,12 +158,12 @@ func TestRaft_ChangeThatCannotBeMadeIsRefused(t *testing.T) {
 
 // A leader that has just been deposed must reject transfers and configuration changes, which Raft
 // would otherwise forward to the new leader.
-func TestRaft_WhoHasJustHeardOfANewLeaderHandsNothingOver(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestRaft_DeposedLeaderDoesNotForwardRequests(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	term := b.lead()
 	b.ack()
 	b.work()
-	b.hear(newMessage(raftpb.MsgHeartbeat, 3, term+1))
+	b.receive(newMessage(raftpb.MsgHeartbeat, 3, term+1))
 	b.h.Transfer(testGroup, 2)
 	if err := b.h.Reconfigure(testGroup, Change{Remove: []uint64{2}}); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("Reconfigure() = %v, want ErrNotLeader", err)
@@ -177,11 +177,11 @@ func TestRaft_WhoHasJustHeardOfANewLeaderHandsNothingOver(t *testing.T) {
 }
 
 // A replica whose disk was restored from an older copy must stop (fault 11).
-func TestRaft_ReplicaThatHasLostWhatItAcknowledgedHalts(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestRaft_ReplicaStopsIfItLostAcknowledgedEntries(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	m := newMessage(raftpb.MsgHeartbeat, 2, 2)
 	m.Commit = proto.Uint64(7)
-	b.hear(m)
+	b.receive(m)
 	err := b.h.Work(&b.fx)
 	if !errors.Is(err, ErrAmnesia) || !strings.Contains(err.Error(), "acknowledged index 7, but its log ends at 1") {
 		t.Errorf("Work() = %v, want ErrAmnesia with indexes 7 and 1", err)
@@ -190,9 +190,9 @@ func TestRaft_ReplicaThatHasLostWhatItAcknowledgedHalts(t *testing.T) {
 
 // Terms, votes, configuration changes and snapshot resets must survive a power failure under every
 // fsync policy.
-func TestRaft_TermsVotesAndResetsAreToBeSynced(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.pass(700)
+func TestRaft_TermsVotesAndResetsRequireFsync(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
+	b.runTicks(700)
 	ask := newMessage(raftpb.MsgVote, 3, 3)
 	ask.Index = proto.Uint64(9)
 	ask.LogTerm = proto.Uint64(9)
@@ -201,14 +201,14 @@ func TestRaft_TermsVotesAndResetsAreToBeSynced(t *testing.T) {
 		do   func()
 		sync bool
 	}{
-		{"a vote", func() { b.hear(ask) }, true},
+		{"a vote", func() { b.receive(ask) }, true},
 		{"entries", func() { b.appends(3, 3, 1, 1, 1, 3) }, false},
 		{"a configuration", func() {
 			m := newMessage(raftpb.MsgApp, 3, 3)
 			m.Index = proto.Uint64(2)
 			m.LogTerm = proto.Uint64(3)
 			m.Entries = []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum(), Term: proto.Uint64(3), Index: proto.Uint64(3)}}
-			b.hear(m)
+			b.receive(m)
 		}, true},
 		{"a snapshot", func() { b.h.SnapshotArrived(nodeID(3), testGroup, 1, 3, 3, 50, 3, voters(3)) }, true},
 	} {
@@ -230,19 +230,19 @@ func TestRaft_TermsVotesAndResetsAreToBeSynced(t *testing.T) {
 // Raft's quorum check clears the RecentActive flags once per election timeout. A responsive
 // follower must not appear inactive as a result.
 func TestRaft_FollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.lead()
 	b.ack()
 	for range 40 {
 		b.beat()
-		b.pass(50)
+		b.runTicks(50)
 		active := false
 		b.h.Progress(testGroup, func(p Progress) { active = active || (p.ID == 2 && p.Active && p.CaughtUp) })
 		if !active {
 			t.Fatal("replica 2 is not reported as active and caught up, although it responds")
 		}
 	}
-	b.pass(1800)
+	b.runTicks(1800)
 	b.h.Progress(testGroup, func(p Progress) {
 		if p.Active {
 			t.Errorf("replica %d is reported as active, although it stopped responding", p.ID)
@@ -252,11 +252,11 @@ func TestRaft_FollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
 
 // Forwarded proposals are retried by their proposers, so they must not accumulate while there is no
 // leader.
-func TestRaft_ForwardedProposalsDoNotGatherWithoutALeader(t *testing.T) {
-	b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward, c.MinEntryBytes = true, 16 })
+func TestRaft_ForwardedProposalsDoNotAccumulateWithoutALeader(t *testing.T) {
+	b := newHarness(t, voters(3), func(c *RaftConfig) { c.Forward, c.MinEntryBytes = true, 16 })
 	for range 100 {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
-		b.pass(50)
+		b.runTicks(50)
 	}
 	if n := len(b.r.proposals.queue); n > 30 {
 		t.Errorf("%d proposals are queued, want at most 30", n)
@@ -264,7 +264,7 @@ func TestRaft_ForwardedProposalsDoNotGatherWithoutALeader(t *testing.T) {
 }
 
 func TestRaft_CanceledProposalIsNotForwardedToALaterLeader(t *testing.T) {
-	b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward = true })
+	b := newHarness(t, voters(3), func(c *RaftConfig) { c.Forward = true })
 	ctx, cancel := context.WithCancel(t.Context())
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "canceled"), Waiter: cancelable{ctx}})
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "wanted"), Waiter: cancelable{t.Context()}})
@@ -279,8 +279,8 @@ func TestRaft_CanceledProposalIsNotForwardedToALaterLeader(t *testing.T) {
 
 // A removed replica may be deleted only once the new configuration would survive a crash of all
 // nodes, which requires a later entry to be committed.
-func TestRaft_ConfigurationIsSealedByAnEntryBehindIt(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestRaft_ConfigurationIsSealedByALaterEntry(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.lead()
 	b.ack()
 	if err := b.h.Reconfigure(testGroup, Change{Remove: []uint64{3}}); err != nil {
@@ -306,18 +306,18 @@ func TestRaft_ConfigurationIsSealedByAnEntryBehindIt(t *testing.T) {
 	}
 }
 
-func TestRaft_VoteIsRecordedBeforeItIsGiven(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.pass(700)
+func TestRaft_VoteIsDurableBeforeItIsSent(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
+	b.runTicks(700)
 	ask := newMessage(raftpb.MsgVote, 3, 3)
-	b.hear(ask) // rejected, because the candidate's log is behind
+	b.receive(ask) // rejected, because the candidate's log is behind
 	b.work()
 	b.sent(raftpb.MsgVoteResp)
 	b.slow = true
 	ask = newMessage(raftpb.MsgVote, 2, 3)
 	ask.Index = proto.Uint64(9)
 	ask.LogTerm = proto.Uint64(2)
-	b.hear(ask)
+	b.receive(ask)
 	b.work()
 	if len(b.sent(raftpb.MsgVoteResp)) > 0 {
 		t.Error("the vote was sent before it was durable")
@@ -340,7 +340,7 @@ func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	conf := voters(4)
 	conf.Learners = conf.Voters[3:]
 	conf.Voters = conf.Voters[:3:3]
-	b := newByHand(t, conf, nil)
+	b := newHarness(t, conf, nil)
 	b.lead()
 	b.ack()
 	if err := b.h.Reconfigure(testGroup, Change{Promote: []uint64{4}, Remove: []uint64{3}}); err != nil {
@@ -351,11 +351,11 @@ func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 	b.work()
 	before := len(b.applied)
-	b.acksOf(4)
+	b.ackFrom(4)
 	if len(b.applied) > before {
 		t.Error("the entry was committed by replicas 1 and 4, a majority of only the new voters")
 	}
-	b.acksOf(2)
+	b.ackFrom(2)
 	if len(b.applied) == before {
 		t.Error("the entry was not committed by a majority of both the old and the new voters")
 	}

@@ -31,10 +31,10 @@ type readQueue struct {
 	next       uint64      // counter for Raft round contexts
 	waiting    []waitingRead
 
-	asking  bool      // whether the group has joined the next host round
-	asked   []inRound // host rounds in progress, oldest first
-	answers []roundAnswer
-	spare   []Waiter // empty slice for reuse
+	inNextRound bool      // whether the group has joined the next host round
+	hostRounds  []inRound // host rounds in progress, oldest first
+	acks        []roundAck
+	spare       []Waiter // empty slice for reuse
 
 	following []followerRead // oldest first
 }
@@ -189,9 +189,9 @@ func (r *replica) expireReads() {
 	if len(q.following) > 0 && q.following[0].since < old {
 		q.failFollowing()
 	}
-	for len(q.asked) > 0 && q.asked[0].since < old {
-		q.fail(reason, q.asked[0].readers...)
-		q.asked = slices.Delete(q.asked, 0, 1)
+	for len(q.hostRounds) > 0 && q.hostRounds[0].since < old {
+		q.fail(reason, q.hostRounds[0].readers...)
+		q.hostRounds = slices.Delete(q.hostRounds, 0, 1)
 	}
 	for len(q.rounds) > 0 && q.rounds[0].began.Monotonic < old {
 		q.fail(reason, q.rounds[0].readers...)
@@ -212,7 +212,7 @@ func (r *replica) expireReads() {
 	}
 	clear(q.waiting[len(kept):])
 	q.waiting = kept
-	if n := len(q.asked); n > 0 && r.host.now-q.asked[n-1].began.Monotonic >= r.host.o.TickMs {
+	if n := len(q.hostRounds); n > 0 && r.host.now-q.hostRounds[n-1].began.Monotonic >= r.host.o.TickMs {
 		r.joinNextRound()
 	}
 }
@@ -220,7 +220,7 @@ func (r *replica) expireReads() {
 func (q *readQueue) fail(reason error, readers ...Waiter) {
 	for _, w := range readers {
 		q.counters.ReadsFailed++
-		w.Failed(q.machine.Refusal(reason))
+		w.Failed(q.machine.ClientError(reason))
 	}
 }
 
@@ -229,12 +229,12 @@ func (q *readQueue) restartRounds() {
 	for _, round := range q.rounds {
 		q.requeue(round.readers, round.began.Monotonic)
 	}
-	for _, round := range q.asked {
+	for _, round := range q.hostRounds {
 		q.requeue(round.readers, round.since)
 	}
 	q.rounds = nil
-	q.asked = nil
-	q.answers = nil
+	q.hostRounds = nil
+	q.acks = nil
 }
 
 // requeue moves readers to the next round. since is the arrival time of the oldest of these reads.

@@ -19,7 +19,7 @@ type stranger struct{ *rand.Rand }
 
 func (s stranger) pick(of ...uint64) uint64 { return of[s.IntN(len(of))] }
 
-func (s stranger) message(b *byHand) *raftpb.Message {
+func (s stranger) message(b *harness) *raftpb.Message {
 	st := b.status()
 	kinds := []raftpb.MessageType{
 		raftpb.MsgProp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp,
@@ -59,11 +59,11 @@ func (s stranger) message(b *byHand) *raftpb.Message {
 
 // TestReceive_NoMessageCausesAPanic sends random messages to a replica in each role. The only
 // acceptable failure is ErrAmnesia, for a message that shows that a replica has lost its state.
-func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
+func TestReceive_NoMessageCausesAPanic(t *testing.T) {
 	seed := suite.Seed(t)
 	for round := range 3000 {
 		s := stranger{rand.New(rand.NewPCG(seed, uint64(round)))}
-		b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward, c.MinEntryBytes = s.IntN(2) == 0, 16 })
+		b := newHarness(t, voters(3), func(c *RaftConfig) { c.Forward, c.MinEntryBytes = s.IntN(2) == 0, 16 })
 		switch s.IntN(3) {
 		case 0:
 			b.lead()
@@ -73,7 +73,7 @@ func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
 				b.ack()
 			}
 		case 1:
-			b.pass(2000) // become a candidate
+			b.runTicks(2000) // become a candidate
 		}
 		for range 30 {
 			m := s.message(b)
@@ -99,8 +99,8 @@ func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
 
 // A leader that is missing entries which a follower has committed must stop. Otherwise it would
 // credit the follower with entries that the follower does not have.
-func TestReceive_LeaderWithoutWhatOthersHaveCommittedHalts(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestReceive_LeaderMissingCommittedEntriesStops(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.lead()
 	last := b.status().Last
 	b.h.Receive(nodeID(2), &Message{Group: testGroup, Raft: &raftpb.Message{
@@ -114,7 +114,7 @@ func TestReceive_LeaderWithoutWhatOthersHaveCommittedHalts(t *testing.T) {
 // A heartbeat response may confirm a read that the leader requested in the same term before a
 // restart. It must be dropped, because Raft would look up a read that does not exist.
 func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.lead()
 	b.ack()
 	confirm := func(context ...byte) {
@@ -128,7 +128,7 @@ func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 	confirm(9, 0, 0, 0, 0, 0, 0, 0)
 	ask := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2)}
 	ask.Entries = []*raftpb.Entry{{Data: []byte("12345678")}}
-	b.hear(ask)
+	b.receive(ask)
 	b.work()
 	confirm(2, 0, 0, 0, 0, 0, 0, 0)
 	if len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
@@ -141,8 +141,8 @@ func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 
 // An unforeseen Raft panic must stop the host with an error rather than crash the process, which
 // may have other work to do.
-func TestReceive_MessageThatRaftFindsImpossibleHaltsTheHost(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestReceive_RaftPanicStopsTheHost(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.r.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: proto.Uint64(9), Commit: proto.Uint64(1 << 40)})
 	if err := b.h.Work(&b.fx); !errors.Is(err, ErrImpossible) {
 		t.Errorf("Work() = %v, want ErrImpossible", err)
@@ -150,8 +150,8 @@ func TestReceive_MessageThatRaftFindsImpossibleHaltsTheHost(t *testing.T) {
 }
 
 // A snapshot must be rejected if its configuration, term or sender is invalid.
-func TestReceive_SnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
-	good := func(b *byHand) (from, term uint64, conf *Configuration) { return 2, b.status().Term + 1, voters(3) }
+func TestReceive_InvalidSnapshotIsRejected(t *testing.T) {
+	good := func(b *harness) (from, term uint64, conf *Configuration) { return 2, b.status().Term + 1, voters(3) }
 	for what, bad := range map[string]func(from, term *uint64, conf *Configuration){
 		"":               func(_, _ *uint64, _ *Configuration) {},
 		"no voters":      func(_, _ *uint64, c *Configuration) { c.Voters, c.Learners = nil, []uint64{1, 2, 3} },
@@ -161,7 +161,7 @@ func TestReceive_SnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
 		"from a queue":   func(from, _ *uint64, _ *Configuration) { *from = raft.LocalAppendThread },
 		"term 0":         func(_, term *uint64, _ *Configuration) { *term = 0 },
 	} {
-		b := newByHand(t, voters(3), nil)
+		b := newHarness(t, voters(3), nil)
 		from, term, conf := good(b)
 		bad(&from, &term, conf)
 		taken := b.h.SnapshotArrived(nodeID(2), testGroup, 1, from, term, 50, 1, conf)
@@ -175,8 +175,8 @@ func TestReceive_SnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
 // A new leader truncates the log and, before the next Work, sends a heartbeat whose commit index is
 // beyond the new end, because this replica had those entries before it lost its state. Raft must
 // not panic, and the next such heartbeat must report the loss.
-func TestReceive_HeartbeatBeyondALogThatWasCutInTheSameTurnIsNoPanic(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestReceive_HeartbeatBeyondAJustTruncatedLogDoesNotPanic(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	app := func(term, prevTerm, prev uint64, count int) *raftpb.Message {
 		m := &raftpb.Message{
 			Type: raftpb.MsgApp.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: &term, LogTerm: &prevTerm, Index: &prev, Commit: proto.Uint64(1),

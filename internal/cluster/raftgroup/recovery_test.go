@@ -13,10 +13,10 @@ import (
 )
 
 // entryList lists the entries that a Recovery returned, in order, each formatted as "index@term".
-type took []string
+type entryList []string
 
 // feed passes recs to r as a node does at startup, and collects the entries to apply.
-func (k *took) feed(r *Recovery, recs ...wal.Record) error {
+func (k *entryList) feed(r *Recovery, recs ...wal.Record) error {
 	for i := range recs {
 		rec := &recs[i]
 		if r.Invalidates(rec) {
@@ -36,7 +36,7 @@ func (k *took) feed(r *Recovery, recs ...wal.Record) error {
 	return nil
 }
 
-func (k took) String() string { return strings.Join(k, " ") }
+func (k entryList) String() string { return strings.Join(k, " ") }
 
 // run returns an entry record in the given term for each index.
 func run(term uint64, indexes ...uint64) (recs []wal.Record) {
@@ -59,7 +59,7 @@ func join(parts ...[]wal.Record) (all []wal.Record) {
 
 func one(r wal.Record) []wal.Record { return []wal.Record{r} }
 
-func TestRecovery_LoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
+func TestRecovery_StandaloneSnapshotAndLogMustBeContiguous(t *testing.T) {
 	for name, c := range map[string]struct {
 		snapshot, mustReach uint64
 		log                 []uint64
@@ -92,7 +92,7 @@ func TestRecovery_LoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
 				base.Source = "the snapshot"
 			}
 			r := NewRecovery(1, base)
-			var got took
+			var got entryList
 			if err := got.feed(r, run(1, c.log...)...); err != nil {
 				t.Fatal(err)
 			}
@@ -262,7 +262,7 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := NewRecovery(1, c.base)
-			var got took
+			var got entryList
 			if err := got.feed(r, c.recs...); err != nil {
 				t.Fatal(err)
 			}
@@ -276,7 +276,7 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 				}
 				return
 			}
-			var tail took
+			var tail entryList
 			for _, e := range r.Tail() {
 				tail = append(tail, string(e.Payload))
 			}
@@ -292,7 +292,7 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 	}
 }
 
-func TestRecovery_RecordsThatCannotBeReadAreNoGap(t *testing.T) {
+func TestRecovery_MalformedRecordsAreNotReportedAsGaps(t *testing.T) {
 	for name, rec := range map[string]wal.Record{
 		"unknown type": {Group: 1, Type: 77},
 		"hard state":   {Group: 1, Type: RecordState, Payload: make([]byte, 23)},
@@ -307,7 +307,7 @@ func TestRecovery_RecordsThatCannotBeReadAreNoGap(t *testing.T) {
 
 // Whichever snapshot a standalone group recovers from, and whichever records have been truncated,
 // recovery must either restore every acknowledged index exactly once or return an error.
-func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
+func TestRecovery_StandaloneGroupNeverLosesEntriesSilently(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		last := rapid.Uint64Range(1, 30).Draw(t, "last")
 		published := rapid.Uint64Range(0, last).Draw(t, "newest published")
@@ -346,7 +346,7 @@ func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
 // This test generates the records that a Raft replica would write, and then recovers from a random
 // snapshot with a random amount of the log truncated. Recovery must return each committed entry
 // once and in order, and restore the uncommitted tail unchanged.
-func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
+func TestRecovery_RaftGroupRestoresTheRecordedState(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		h := HardState{Replica: 2, Term: 1}
 		terms := []uint64{0} // term by index; the log is terms[1:]
@@ -398,7 +398,7 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 				break
 			}
 		}
-		var got took
+		var got entryList
 		r := NewRecovery(1, used.base)
 		if err := got.feed(r, recs[give:]...); err != nil {
 			t.Fatal(err)
@@ -406,7 +406,7 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 		if err := r.Finish(); err != nil {
 			t.Fatal(err)
 		}
-		var want took
+		var want entryList
 		for i := used.base.Index + 1; i <= h.Commit; i++ {
 			want = append(want, fmt.Sprintf("%d@%d", i, terms[i]))
 		}

@@ -76,7 +76,7 @@ type benchMachine struct{}
 
 func (benchMachine) Apply(uint64, uint64, []byte, Waiter) error { return nil }
 func (benchMachine) Advance(uint64, uint64, *Configuration)     {}
-func (benchMachine) Refusal(err error) error                    { return err }
+func (benchMachine) ClientError(err error) error                { return err }
 
 func newReplicated(b *testing.B, groups int) *replicated {
 	c := &replicated{leaders: make([]int, groups)}

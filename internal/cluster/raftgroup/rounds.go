@@ -37,9 +37,9 @@ import (
 
 // Round is the request that a read round sends to another node, or that node's response.
 type Round struct {
-	Seq    uint64
-	Answer bool
-	body   []byte // a sequence of encoded roundEntry values
+	Seq        uint64
+	IsResponse bool
+	body       []byte // a sequence of encoded roundEntry values
 }
 
 // roundEntry is the part of a Round that concerns one group. In a request, it asks replica to
@@ -62,16 +62,16 @@ type roundEntry struct {
 //
 // Numbers are uvarints unless noted otherwise.
 const (
-	typeQuestion = 252
-	typeAnswer   = 253
+	typeRequest  = 252
+	typeResponse = 253
 	roundHead    = 2
 )
 
-func appendRound(dst []byte, seq uint64, answer bool, entries []byte) []byte {
+func appendRound(dst []byte, seq uint64, isResponse bool, entries []byte) []byte {
 	start := len(dst)
-	kind := byte(typeQuestion)
-	if answer {
-		kind = typeAnswer
+	kind := byte(typeRequest)
+	if isResponse {
+		kind = typeResponse
 	}
 	dst = append(dst, 0, 0, 0, 0, 0, kind)
 	dst = binary.AppendUvarint(dst, seq)
@@ -86,13 +86,13 @@ func (e *roundEntry) append(dst []byte) []byte {
 
 // isRound reports whether an encoded message is a round.
 func isRound(b []byte) bool {
-	return len(b) >= roundHead && b[0] == 0 && (b[1] == typeQuestion || b[1] == typeAnswer)
+	return len(b) >= roundHead && b[0] == 0 && (b[1] == typeRequest || b[1] == typeResponse)
 }
 
 // decodeRound decodes a round. The result aliases b.
 func decodeRound(b []byte) (*Round, error) {
 	d := decoderOf(b[roundHead:])
-	q := &Round{Answer: b[1] == typeAnswer, Seq: d.Number()}
+	q := &Round{IsResponse: b[1] == typeResponse, Seq: d.Number()}
 	q.body = d.Unread
 	for len(d.Unread) > 0 {
 		d.roundEntry()
@@ -114,11 +114,11 @@ func (d *decoder) roundEntry() roundEntry {
 type rounds struct {
 	newest        uint64
 	began         int64 // start time of the latest round
-	answered      bool  // whether any node has responded to the latest round, or none was asked
-	asking        []*replica
+	responded     bool  // whether any node has responded to the latest round, or none was asked
+	queued        []*replica
 	peers         []peer
-	askedAll      uint64 // latest round that was sent to all voters
-	allAt         int64  // start time of that round
+	fullRound     uint64 // latest round that was sent to all voters
+	fullRoundAt   int64  // start time of that round
 	ranked        int    // number of nodes that have responded to that round
 	confirmations []byte // scratch space for building a response
 
@@ -140,10 +140,10 @@ const (
 
 // peer holds the read round state for another node.
 type peer struct {
-	node    ring.NodeID
-	entries []byte // request entries for the round being built
-	rank    int    // order of its response to fullRound; 0 if it has not responded
-	answers []byte // responses to send in the next Work
+	node      ring.NodeID
+	entries   []byte // request entries for the round being built
+	rank      int    // order of its response to fullRound; 0 if it has not responded
+	responses []byte // responses to send in the next Work
 	// waits is set if the node has sent a follower read request. Its reads may be waiting for
 	// entries, so any appends that were delayed for it as a spare (see spare.go) are sent along
 	// with the responses.
@@ -152,9 +152,9 @@ type peer struct {
 
 // joinNextRound adds the group to the next round.
 func (r *replica) joinNextRound() {
-	if !r.reads.asking {
-		r.reads.asking = true
-		r.host.rounds.asking = append(r.host.rounds.asking, r)
+	if !r.reads.inNextRound {
+		r.reads.inNextRound = true
+		r.host.rounds.queued = append(r.host.rounds.queued, r)
 	}
 }
 
@@ -172,13 +172,13 @@ func (r *replica) joinNextRound() {
 // voters that responded fastest, and only to as many as are needed for a quorum.
 func (h *Host) beginRound(fx *Effects) {
 	q := &h.rounds
-	if len(q.asking) == 0 || h.RoundPending() {
+	if len(q.queued) == 0 || h.RoundPending() {
 		return
 	}
 	q.newest++
-	if h.now >= q.allAt+h.o.TickMs {
-		q.askedAll = q.newest
-		q.allAt = h.now
+	if h.now >= q.fullRoundAt+h.o.TickMs {
+		q.fullRound = q.newest
+		q.fullRoundAt = h.now
 		q.ranked = 0
 		for i := range q.peers {
 			q.peers[i].rank = 0
@@ -189,26 +189,26 @@ func (h *Host) beginRound(fx *Effects) {
 	}
 	q.inSameMs++
 	q.began = h.now
-	q.answered = true
+	q.responded = true
 	for i := range q.peers {
 		q.peers[i].entries = q.peers[i].entries[:0]
 	}
-	for i, r := range q.asking {
-		q.asking[i] = nil
-		r.reads.asking = false
-		r.askLeader()
-		if len(r.reads.unassigned)+len(r.reads.asked) == 0 && !r.lease.renewalDue {
+	for i, r := range q.queued {
+		q.queued[i] = nil
+		r.reads.inNextRound = false
+		r.requestReadIndex()
+		if len(r.reads.unassigned)+len(r.reads.hostRounds) == 0 && !r.lease.renewalDue {
 			continue
 		}
 		r.lease.renewalDue = false
 		if h.replicas[r.group] == r && r.role == raft.StateLeader && !r.commitUnknown() {
-			r.addQuestions()
+			r.addRequests()
 		}
 	}
-	q.asking = q.asking[:0]
+	q.queued = q.queued[:0]
 	for i := range q.peers {
 		if p := &q.peers[i]; len(p.entries) > 0 {
-			q.answered = false
+			q.responded = false
 			fx.Out[p.node] = appendRound(fx.Out[p.node], q.newest, false, p.entries)
 		}
 	}
@@ -219,13 +219,13 @@ func (h *Host) beginRound(fx *Effects) {
 func (h *Host) RoundPending() bool {
 	q := &h.rounds
 	if q.overlap {
-		return !q.answered && h.now == q.began && q.inSameMs >= maxRoundsPerMs
+		return !q.responded && h.now == q.began && q.inSameMs >= maxRoundsPerMs
 	}
-	return !q.answered && h.now < q.began+h.o.TickMs
+	return !q.responded && h.now < q.began+h.o.TickMs
 }
 
 // addRequests adds the group's requests for leadership confirmation to the round being built.
-func (r *replica) addQuestions() {
+func (r *replica) addRequests() {
 	invariants.Check(r.commit == r.rn.BasicStatus().GetCommit(),
 		"a round must begin only after all Raft messages have been processed")
 	r.host.counters.ReadRounds++
@@ -247,7 +247,7 @@ func (r *replica) addQuestions() {
 // lastRank selects the voters to include in the round. It returns the lowest rank such that the
 // voters with that rank or better complete a quorum, or 0 to select all voters.
 func (q *rounds) lastRank(r *replica) int {
-	if r.conf.Joint() || q.newest == q.askedAll {
+	if r.conf.Joint() || q.newest == q.fullRound {
 		return 0
 	}
 	ranks := make([]int, 0, 8)
@@ -287,19 +287,19 @@ func (c *Configuration) votes(id uint64) bool {
 // maxResponseBytes limits the size of the responses that are queued for a node until the next Work.
 // keepResponseBytes is the largest response buffer that is retained for reuse.
 const (
-	maxAnswers  = 4 << 20
-	keepAnswers = 64 << 10
+	maxResponseBytes  = 4 << 20
+	keepResponseBytes = 64 << 10
 )
 
 // receiveRound processes a round request or response from another node.
 func (h *Host) receiveRound(from ring.NodeID, m *Round) {
-	if m.Answer {
-		h.receiveAnswer(from, m)
+	if m.IsResponse {
+		h.receiveResponse(from, m)
 		return
 	}
 	q := &h.rounds
 	p := q.peer(from)
-	if len(p.answers) > maxAnswers {
+	if len(p.responses) > maxResponseBytes {
 		return
 	}
 	yes := q.confirmations[:0]
@@ -309,7 +309,7 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 		case r == nil:
 			continue
 		case e.index != 0:
-			e.index, e.time = r.answerFollower(&e)
+			e.index, e.time = r.serveReadIndex(&e)
 			p.waits = true
 		case r.term != e.term || r.lead != e.from:
 			continue
@@ -320,11 +320,11 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 		yes = e.append(yes)
 	}
 	q.confirmations = yes
-	p.answers = appendRound(p.answers, m.Seq, true, yes)
+	p.responses = appendRound(p.responses, m.Seq, true, yes)
 }
 
 // receiveResponse credits a node's response to each of the groups listed in it.
-func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
+func (h *Host) receiveResponse(from ring.NodeID, m *Round) {
 	q := &h.rounds
 	if m.Seq > q.newest { // this process never sent that round
 		return
@@ -334,9 +334,9 @@ func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 			q.fastUntil = h.now + fastForMs
 		}
 		q.overlap = h.now >= q.fastUntil
-		q.answered = true
+		q.responded = true
 	}
-	if p := q.peer(from); m.Seq == q.askedAll && p.rank == 0 {
+	if p := q.peer(from); m.Seq == q.fullRound && p.rank == 0 {
 		q.ranked++
 		p.rank = q.ranked
 	}
@@ -345,30 +345,30 @@ func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 		switch r := h.activeReplica(e.group, e.to); {
 		case r == nil || r.term != e.term || !r.conf.votes(e.from):
 		case r.role == raft.StateLeader:
-			r.reads.answer(e.from, m.Seq)
+			r.reads.recordAck(e.from, m.Seq)
 			r.completeRounds()
 		case r.lead == e.from:
-			r.leaderAnswered(m.Seq, &e)
+			r.receiveReadIndex(m.Seq, &e)
 		}
 	}
 }
 
 // sendResponses adds the queued responses to the outgoing messages.
-func (h *Host) sendAnswers(fx *Effects) {
+func (h *Host) sendResponses(fx *Effects) {
 	q := &h.rounds
 	for i := range q.peers {
 		p := &q.peers[i]
-		if len(p.answers) == 0 {
+		if len(p.responses) == 0 {
 			continue
 		}
 		if p.waits {
 			h.spare.release(p.node, h.now, fx)
 		}
-		fx.add(p.node, p.answers)
-		p.answers = p.answers[:0]
+		fx.add(p.node, p.responses)
+		p.responses = p.responses[:0]
 		p.waits = false
-		if cap(p.answers) > keepAnswers {
-			p.answers = nil
+		if cap(p.responses) > keepResponseBytes {
+			p.responses = nil
 			q.confirmations = nil
 		}
 	}
@@ -384,7 +384,7 @@ type inRound struct {
 }
 
 // roundAck records the latest round that a voter has confirmed.
-type roundAnswer struct {
+type roundAck struct {
 	id, seq uint64
 }
 
@@ -399,25 +399,25 @@ func (q *readQueue) assignToRound(r *replica) {
 	}
 	q.unassigned = q.spare
 	q.spare = nil
-	if n := len(q.asked); n == maxRounds {
-		last := &q.asked[n-1]
+	if n := len(q.hostRounds); n == maxRounds {
+		last := &q.hostRounds[n-1]
 		in.since = min(in.since, last.since)
 		in.readers = append(last.readers, in.readers...)
 		*last = inRound{}
-		q.asked = q.asked[:n-1]
+		q.hostRounds = q.hostRounds[:n-1]
 	}
-	q.asked = append(q.asked, in)
+	q.hostRounds = append(q.hostRounds, in)
 }
 
 // recordAck records that voter id has confirmed round seq.
-func (q *readQueue) answer(id, seq uint64) {
-	for i := range q.answers {
-		if a := &q.answers[i]; a.id == id {
+func (q *readQueue) recordAck(id, seq uint64) {
+	for i := range q.acks {
+		if a := &q.acks[i]; a.id == id {
 			a.seq = max(a.seq, seq)
 			return
 		}
 	}
-	q.answers = append(q.answers, roundAnswer{id, seq})
+	q.acks = append(q.acks, roundAck{id, seq})
 }
 
 // completeRounds completes the latest round that a quorum has confirmed, along with all earlier
@@ -425,21 +425,21 @@ func (q *readQueue) answer(id, seq uint64) {
 // the earlier rounds began.
 func (r *replica) completeRounds() {
 	q := &r.reads
-	for n := len(q.asked); n > 0; n-- {
+	for n := len(q.hostRounds); n > 0; n-- {
 		confirms := func(id uint64) bool { // confirming a later round also counts
 			return id == r.id ||
-				slices.ContainsFunc(q.answers, func(a roundAnswer) bool { return a.id == id && a.seq >= q.asked[n-1].seq })
+				slices.ContainsFunc(q.acks, func(a roundAck) bool { return a.id == id && a.seq >= q.hostRounds[n-1].seq })
 		}
 		if !r.conf.isQuorum(confirms) {
 			continue
 		}
-		r.takeLease(q.asked[n-1].began)
-		for _, round := range q.asked[:n] {
+		r.takeLease(q.hostRounds[n-1].began)
+		for _, round := range q.hostRounds[:n] {
 			r.host.counters.ReadRoundsOK++
 			r.confirmed(round.index, round.began, round.readers)
 			q.recycle(round.readers)
 		}
-		q.asked = slices.Delete(q.asked, 0, n)
+		q.hostRounds = slices.Delete(q.hostRounds, 0, n)
 		return
 	}
 }

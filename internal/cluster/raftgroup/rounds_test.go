@@ -25,7 +25,7 @@ func (q sentRound) entries() (all []roundEntry) {
 
 // takeRounds removes and returns the rounds sent since the previous call, sorted by destination
 // node.
-func (b *byHand) asked() []sentRound {
+func (b *harness) takeRounds() []sentRound {
 	all := b.rounds
 	b.rounds = nil
 	slices.SortStableFunc(all, func(x, y sentRound) int { return x.to - y.to })
@@ -41,65 +41,65 @@ func nodesOf(asked []sentRound) (nodes []int) {
 }
 
 // receiveRound delivers a round request or response from a node.
-func (b *byHand) hearRound(from int, seq uint64, answer bool, entries ...roundEntry) {
+func (b *harness) receiveRound(from int, seq uint64, isResponse bool, entries ...roundEntry) {
 	b.t.Helper()
 	var body []byte
 	for i := range entries {
 		body = entries[i].append(body)
 	}
-	if err := DecodeMessages(appendRound(nil, seq, answer, body), func(m *Message) { b.h.Receive(nodeID(from), m) }); err != nil {
+	if err := DecodeMessages(appendRound(nil, seq, isResponse, body), func(m *Message) { b.h.Receive(nodeID(from), m) }); err != nil {
 		b.t.Fatal(err)
 	}
 	b.work()
 }
 
 // confirm makes the recipient of q confirm every entry in it.
-func (b *byHand) yes(q sentRound) {
+func (b *harness) confirm(q sentRound) {
 	b.t.Helper()
 	entries := q.entries()
 	for i := range entries {
 		entries[i].to, entries[i].from = entries[i].from, entries[i].to
 	}
-	b.hearRound(q.to, q.m.Seq, true, entries...)
+	b.receiveRound(q.to, q.m.Seq, true, entries...)
 }
 
 // read starts a linearizable read.
-func (b *byHand) read() *told {
+func (b *harness) read() *fakeWaiter {
 	b.t.Helper()
-	w := new(told)
+	w := new(fakeWaiter)
 	b.h.Read(testGroup, w)
 	b.work()
 	return w
 }
 
 // leaderOf returns a leader that has committed an entry in its term.
-func leaderOf(t *testing.T, conf *Configuration) *byHand {
-	b := newByHand(t, conf, nil)
+func leaderOf(t *testing.T, conf *Configuration) *harness {
+	b := newHarness(t, conf, nil)
 	b.lead()
 	b.ack()
 	return b
 }
 
-func TestReadRound_ReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
+func TestReadRound_ReadCompletesOnceAQuorumConfirms(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	b.r.conf = voters(5)
 	w := b.read()
-	asked := b.asked()
+	asked := b.takeRounds()
 	if !slices.Equal(nodesOf(asked), []int{2, 3, 4, 5}) {
 		t.Fatalf("requests were sent to nodes %v, want [2 3 4 5]", nodesOf(asked))
 	}
 	if len(b.sent(raftpb.MsgHeartbeat)) > 0 {
 		t.Error("the read sent a Raft heartbeat, want only round requests")
 	}
-	b.yes(asked[0])
+	b.confirm(asked[0])
 	if w.done {
 		t.Error("the read completed with two of five confirmations")
 	}
-	b.yes(asked[0]) // a duplicate response
+	b.confirm(asked[0]) // a duplicate response
 	if w.done {
 		t.Error("the read completed after a duplicate response")
 	}
-	b.yes(asked[3])
+	b.confirm(asked[3])
 	if !w.done || w.err != nil {
 		t.Errorf("after three of five confirmations, the read is %+v, want it done", w)
 	}
@@ -107,43 +107,43 @@ func TestReadRound_ReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
 
 // None of the responses in this test proves that the leader is still the leader, so none may
 // complete the read.
-func TestReadRound_DoubtfulAnswersGiveNoLeave(t *testing.T) {
+func TestReadRound_InvalidResponsesAreIgnored(t *testing.T) {
 	conf := voters(3)
 	conf.Learners = []uint64{4}
 	conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
-	for name, answer := range map[string]func(b *byHand, q sentRound, e roundEntry){
-		"of nobody":            func(b *byHand, q sentRound, _ roundEntry) { b.hearRound(2, q.m.Seq, true) },
-		"from a learner":       func(b *byHand, q sentRound, e roundEntry) { e.from = 4; b.hearRound(4, q.m.Seq, true, e) },
-		"from a stranger":      func(b *byHand, q sentRound, e roundEntry) { e.from = 9; b.hearRound(9, q.m.Seq, true, e) },
-		"of an earlier term":   func(b *byHand, q sentRound, e roundEntry) { e.term--; b.hearRound(2, q.m.Seq, true, e) },
-		"of a later term":      func(b *byHand, q sentRound, e roundEntry) { e.term++; b.hearRound(2, q.m.Seq, true, e) },
-		"of another group":     func(b *byHand, q sentRound, e roundEntry) { e.group++; b.hearRound(2, q.m.Seq, true, e) },
-		"for another replica":  func(b *byHand, q sentRound, e roundEntry) { e.to = 7; b.hearRound(2, q.m.Seq, true, e) },
-		"to the round before":  func(b *byHand, q sentRound, e roundEntry) { b.hearRound(2, q.m.Seq-1, true, e) },
-		"to a round to come":   func(b *byHand, q sentRound, e roundEntry) { b.hearRound(2, q.m.Seq+1, true, e) },
-		"that is the question": func(b *byHand, q sentRound, e roundEntry) { b.hearRound(2, q.m.Seq, false, e) },
+	for name, respond := range map[string]func(b *harness, q sentRound, e roundEntry){
+		"of nobody":            func(b *harness, q sentRound, _ roundEntry) { b.receiveRound(2, q.m.Seq, true) },
+		"from a learner":       func(b *harness, q sentRound, e roundEntry) { e.from = 4; b.receiveRound(4, q.m.Seq, true, e) },
+		"from a stranger":      func(b *harness, q sentRound, e roundEntry) { e.from = 9; b.receiveRound(9, q.m.Seq, true, e) },
+		"of an earlier term":   func(b *harness, q sentRound, e roundEntry) { e.term--; b.receiveRound(2, q.m.Seq, true, e) },
+		"of a later term":      func(b *harness, q sentRound, e roundEntry) { e.term++; b.receiveRound(2, q.m.Seq, true, e) },
+		"of another group":     func(b *harness, q sentRound, e roundEntry) { e.group++; b.receiveRound(2, q.m.Seq, true, e) },
+		"for another replica":  func(b *harness, q sentRound, e roundEntry) { e.to = 7; b.receiveRound(2, q.m.Seq, true, e) },
+		"to the round before":  func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq-1, true, e) },
+		"to a round to come":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq+1, true, e) },
+		"that is the question": func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq, false, e) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := leaderOf(t, conf)
 			before := b.read()
-			asked := b.asked()
+			asked := b.takeRounds()
 			if !slices.Equal(nodesOf(asked), []int{2, 3}) {
 				t.Fatalf("requests were sent to nodes %v, want [2 3]", nodesOf(asked))
 			}
-			b.yes(asked[1])
+			b.confirm(asked[1])
 			w := b.read() // starts a new round
-			q := b.asked()
+			q := b.takeRounds()
 			if !before.done || len(q) != 1 || q[0].to != 3 {
 				t.Fatalf("previous read = %+v, requests sent to nodes %v; want it done and [3]", before, nodesOf(q))
 			}
 			e := q[0].entries()[0]
 			e.to = e.from
 			e.from = 2
-			answer(b, q[0], e)
+			respond(b, q[0], e)
 			if w.done {
 				t.Error("the read completed after an invalid response")
 			}
-			if b.yes(q[0]); !w.done {
+			if b.confirm(q[0]); !w.done {
 				t.Error("the read did not complete after a valid response")
 			}
 		})
@@ -155,16 +155,16 @@ func TestReadRound_JointConfigurationNeedsBothMajorities(t *testing.T) {
 		b := leaderOf(t, voters(3))
 		b.r.conf = &Configuration{Voters: []uint64{1, 4, 5}, Outgoing: []uint64{1, 2, 3}, nodes: voters(5).nodes}
 		w := b.read()
-		asked := b.asked()
+		asked := b.takeRounds()
 		if !slices.Equal(nodesOf(asked), []int{2, 3, 4, 5}) {
 			t.Fatalf("requests were sent to nodes %v, want [2 3 4 5]", nodesOf(asked))
 		}
-		b.yes(asked[2*first])
-		b.yes(asked[2*first+1])
+		b.confirm(asked[2*first])
+		b.confirm(asked[2*first+1])
 		if w.done {
 			t.Errorf("the read completed with confirmations from only nodes %v", nodesOf(asked[2*first:2*first+2]))
 		}
-		if b.yes(asked[2-2*first]); !w.done {
+		if b.confirm(asked[2-2*first]); !w.done {
 			t.Error("the read did not complete after both majorities confirmed it")
 		}
 	}
@@ -184,14 +184,14 @@ func TestReadRound_ReplicaConfirmsOnlyItsOwnLeader(t *testing.T) {
 		"an unknown group": {func(e *roundEntry) { e.group = testGroup + 1 }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newByHand(t, voters(3), nil)
-			b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
+			b := newHarness(t, voters(3), nil)
+			b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
 			b.work()
 			e := good
 			c.change(&e)
-			b.hearRound(2, 77, false, e)
-			sent := b.asked()
-			if len(sent) != 1 || sent[0].to != 2 || !sent[0].m.Answer || sent[0].m.Seq != 77 {
+			b.receiveRound(2, 77, false, e)
+			sent := b.takeRounds()
+			if len(sent) != 1 || sent[0].to != 2 || !sent[0].m.IsResponse || sent[0].m.Seq != 77 {
 				t.Fatalf("sent rounds = %+v, want one response to node 2 with sequence number 77", sent)
 			}
 			want := []roundEntry{{group: testGroup, to: 2, from: 1, term: 2}}
@@ -204,20 +204,20 @@ func TestReadRound_ReplicaConfirmsOnlyItsOwnLeader(t *testing.T) {
 
 // A replica that has voted in a later term must not confirm the leader of an earlier term.
 func TestReadRound_ReplicaThatHasVotedDoesNotConfirm(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
-	b.pass(2000) // lose contact with the leader
+	b := newHarness(t, voters(3), nil)
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
+	b.runTicks(2000) // lose contact with the leader
 	ask := newMessage(raftpb.MsgVote, 3, b.status().Term+1)
 	ask.Index = proto.Uint64(9)
 	ask.LogTerm = proto.Uint64(9)
-	b.hear(ask)
+	b.receive(ask)
 	b.work()
 	if votes := b.sent(raftpb.MsgVoteResp); len(votes) != 1 || votes[0].GetReject() {
 		t.Fatalf("vote responses = %v, want one granted vote", votes)
 	}
-	b.asked()
-	b.hearRound(2, 1, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
-	if sent := b.asked(); len(sent) != 1 || len(sent[0].entries()) > 0 {
+	b.takeRounds()
+	b.receiveRound(2, 1, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
+	if sent := b.takeRounds(); len(sent) != 1 || len(sent[0].entries()) > 0 {
 		t.Errorf("the replica sent %+v, want one response without entries", sent)
 	}
 }
@@ -225,15 +225,15 @@ func TestReadRound_ReplicaThatHasVotedDoesNotConfirm(t *testing.T) {
 // A read must observe all writes that previous leaders acknowledged. A new leader therefore starts
 // a round only after it has committed an entry in its term, and completes the read only after the
 // round's commit index has been applied.
-func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestReadRound_WaitsForTheCommitIndexToBeKnownAndApplied(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.lead()
 	w := b.read()
-	if asked := b.asked(); len(asked) > 0 {
+	if asked := b.takeRounds(); len(asked) > 0 {
 		t.Fatal("the leader started a round before committing an entry in its term")
 	}
 	b.ack()
-	asked := b.asked()
+	asked := b.takeRounds()
 	if len(asked) != 2 {
 		t.Fatalf("after the commit, requests were sent to nodes %v, want two nodes", nodesOf(asked))
 	}
@@ -241,12 +241,12 @@ func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied
 	b.slow = true
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v2")})
 	b.work()
-	b.acksOf(2, 3)
+	b.ackFrom(2, 3)
 	later := b.read()
-	if b.yes(asked[0]); !w.done {
+	if b.confirm(asked[0]); !w.done {
 		t.Error("the read did not complete although its round's commit index is applied")
 	}
-	b.yes(b.asked()[0])
+	b.confirm(b.takeRounds()[0])
 	if s := b.status(); later.done || s.Commit <= s.Applied {
 		t.Errorf("status = %+v, want the later read to wait for an unapplied committed entry", s)
 	}
@@ -258,21 +258,21 @@ func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied
 
 // A replica may lose and regain leadership while its group is waiting for the next round, so the
 // check must be made when the round starts.
-func TestReadRound_GroupTakesNoPartBeforeItsLeaderKnowsWhatIsCommitted(t *testing.T) {
+func TestReadRound_SkipsAGroupWhoseCommitIndexIsUnknown(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	b.read()
-	asked := b.asked()
+	asked := b.takeRounds()
 	w := b.read()
 	b.r.appliedTerm-- // as if it had just been elected
-	b.yes(asked[0])
-	if asked := b.asked(); len(asked) > 0 || w.done {
+	b.confirm(asked[0])
+	if asked := b.takeRounds(); len(asked) > 0 || w.done {
 		t.Errorf("requests were sent to nodes %v, read done = %v; want no requests and false", nodesOf(asked), w.done)
 	}
 }
 
-func TestReadRound_SingleVoterSendsNoQuestion(t *testing.T) {
-	b := newByHand(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
-	b.pass(100)
+func TestReadRound_SoleVoterNeedsNoConfirmation(t *testing.T) {
+	b := newHarness(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
+	b.runTicks(100)
 	for range 3 {
 		if w := b.read(); !w.done || w.err != nil {
 			t.Errorf("the read is %+v, want it done without an error", w)
@@ -282,9 +282,9 @@ func TestReadRound_SingleVoterSendsNoQuestion(t *testing.T) {
 
 // Reads from all groups share one round, and reads that arrive during that round share the next
 // one.
-func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
+func TestReadRound_IsSharedByAllGroupsAndReads(t *testing.T) {
 	b := leaderOf(t, voters(3))
-	other := newByHand(t, voters(3), nil) // used only as a Machine
+	other := newHarness(t, voters(3), nil) // used only as a Machine
 	c := RaftConfig{Group: testGroup + 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: other, Applied: 1, AppliedTerm: 1}
 	if err := b.h.Add(c); err != nil {
 		t.Fatal(err)
@@ -294,28 +294,28 @@ func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	r.term = 1
 	r.lead = 1
 	r.appliedTerm = 1
-	var first, second, third told
+	var first, second, third fakeWaiter
 	b.h.Read(testGroup, &first)
 	b.h.Read(testGroup+1, &second)
 	b.work()
-	asked := b.asked()
+	asked := b.takeRounds()
 	if len(asked) != 2 || len(asked[0].entries()) != 2 || len(asked[1].entries()) != 2 {
 		t.Fatalf("sent rounds = %+v, want two requests with two entries each", asked)
 	}
 	b.h.Read(testGroup, &third)
 	b.work()
-	if more := b.asked(); len(more) > 0 {
+	if more := b.takeRounds(); len(more) > 0 {
 		t.Error("a new round started before the previous round received a response")
 	}
-	b.yes(asked[0])
+	b.confirm(asked[0])
 	if !first.done || !second.done || third.done {
 		t.Errorf("the three reads are done: %v, %v, %v, want true, true, false", first.done, second.done, third.done)
 	}
-	next := b.asked()
+	next := b.takeRounds()
 	if len(next) != 1 || len(next[0].entries()) != 1 || next[0].m.Seq == asked[0].m.Seq {
 		t.Fatalf("next round = %+v, want one request with one entry and a new sequence number", next)
 	}
-	if b.yes(next[0]); !third.done {
+	if b.confirm(next[0]); !third.done {
 		t.Error("the third read did not complete after its round was confirmed")
 	}
 	if s := b.h.Stats(); s.ReadRounds != 3 || s.ReadRoundsOK != 3 || s.ReadsPending != 0 {
@@ -324,64 +324,64 @@ func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	}
 }
 
-func TestReadRound_ThoseWhoAnswerFastestAreAskedUntilTheyDoNotAnswer(t *testing.T) {
+func TestReadRound_PrefersTheFastestVotersWhileTheyRespond(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	b.read()
-	asked := b.asked()
-	b.yes(asked[1]) // node 3 is the fastest
-	b.yes(asked[0])
+	asked := b.takeRounds()
+	b.confirm(asked[1]) // node 3 is the fastest
+	b.confirm(asked[0])
 	for range 3 {
 		w := b.read()
-		asked = b.asked()
+		asked = b.takeRounds()
 		if !slices.Equal(nodesOf(asked), []int{3}) {
 			t.Fatalf("requests were sent to nodes %v, want [3]", nodesOf(asked))
 		}
-		if b.yes(asked[0]); !w.done {
+		if b.confirm(asked[0]); !w.done {
 			t.Fatal("the read did not complete after node 3 confirmed it")
 		}
 	}
 	w := b.read()
-	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{3}) {
+	if asked = b.takeRounds(); !slices.Equal(nodesOf(asked), []int{3}) {
 		t.Fatalf("requests were sent to nodes %v, want [3]", nodesOf(asked))
 	}
-	b.pass(50) // node 3 does not respond
-	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{2, 3}) {
+	b.runTicks(50) // node 3 does not respond
+	if asked = b.takeRounds(); !slices.Equal(nodesOf(asked), []int{2, 3}) {
 		t.Fatalf("after a tick without a response, requests were sent to nodes %v, want [2 3]", nodesOf(asked))
 	}
-	if b.yes(asked[0]); !w.done {
+	if b.confirm(asked[0]); !w.done {
 		t.Error("the read did not complete after node 2 confirmed it")
 	}
 	w = b.read()
-	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{2}) {
+	if asked = b.takeRounds(); !slices.Equal(nodesOf(asked), []int{2}) {
 		t.Errorf("after node 2 responded first, requests were sent to nodes %v, want [2]", nodesOf(asked))
 	}
-	if b.yes(asked[0]); !w.done {
+	if b.confirm(asked[0]); !w.done {
 		t.Error("the read did not complete after node 2 confirmed it")
 	}
 	b.now += 50
 	b.h.Now(b.now)
 	b.read()
-	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{2, 3}) {
+	if asked = b.takeRounds(); !slices.Equal(nodesOf(asked), []int{2, 3}) {
 		t.Errorf("one tick later, requests were sent to nodes %v, want [2 3]", nodesOf(asked))
 	}
 }
 
 // Responses can be lost, so a pending read is retried in later rounds. It fails after an election
 // timeout.
-func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
+func TestReadRound_ReadIsRetriedUntilItTimesOut(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	beats := func() { // keeps the leader from stepping down
 		b.beat()
-		b.pass(50)
+		b.runTicks(50)
 	}
-	var reads []*told
+	var reads []*fakeWaiter
 	for range 10 {
 		reads = append(reads, b.read())
 		beats()
 	}
-	asked := b.asked()
+	asked := b.takeRounds()
 	last := asked[len(asked)-1]
-	if b.yes(last); !reads[0].done || !reads[8].done {
+	if b.confirm(last); !reads[0].done || !reads[8].done {
 		t.Errorf("after confirming the last of %d requests, reads done = %v, %v; want true, true",
 			len(asked), reads[0].done, reads[8].done)
 	}
@@ -400,16 +400,16 @@ func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 
 func TestReadRound_OverlapsOnlyOnASlowNetwork(t *testing.T) {
 	// start returns a leader whose last round took rttMs.
-	start := func(rttMs int64) *byHand {
+	start := func(rttMs int64) *harness {
 		b := leaderOf(t, voters(3))
 		b.read()
-		b.advance(rttMs)
-		b.yes(b.asked()[0])
-		b.advance(1)
+		b.advanceClock(rttMs)
+		b.confirm(b.takeRounds()[0])
+		b.advanceClock(1)
 		return b
 	}
 	// roundsFor returns the number of rounds that ten consecutive reads start.
-	roundsFor := func(b *byHand) int {
+	roundsFor := func(b *harness) int {
 		before := b.h.rounds.newest
 		for range 10 {
 			b.read()
@@ -425,35 +425,35 @@ func TestReadRound_OverlapsOnlyOnASlowNetwork(t *testing.T) {
 		t.Errorf("on a slow network, ten reads started %d rounds, and the rest wait %d ms; want %d rounds and 1 ms",
 			got, b.h.WakeAt()-b.now, maxRoundsPerMs)
 	}
-	first := b.asked()[0]
+	first := b.takeRounds()[0]
 	for range maxRounds {
-		b.advance(1)
+		b.advanceClock(1)
 		roundsFor(b)
 	}
-	b.advance(1)
+	b.advanceClock(1)
 	last := b.read()
-	if got := len(b.r.reads.asked); got > maxRounds {
+	if got := len(b.r.reads.hostRounds); got > maxRounds {
 		t.Errorf("the group tracks %d unconfirmed rounds, want at most %d", got, maxRounds)
 	}
-	if b.yes(first); last.done {
+	if b.confirm(first); last.done {
 		t.Error("the response to an earlier round confirmed a later read")
 	}
-	asked := b.asked()
-	if b.yes(asked[len(asked)-1]); !last.done {
+	asked := b.takeRounds()
+	if b.confirm(asked[len(asked)-1]); !last.done {
 		t.Error("the response to the last round did not confirm the last read")
 	}
 }
 
-func TestReadRound_WhoLeadsNoMoreGivesNoLeave(t *testing.T) {
+func TestReadRound_DeposedLeaderFailsItsReads(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	w := b.read()
-	asked := b.asked()
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, b.status().Term+1))
+	asked := b.takeRounds()
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, b.status().Term+1))
 	b.work()
 	if !errors.Is(w.err, ErrNotLeader) {
 		t.Errorf("the read is %+v, want ErrNotLeader", w)
 	}
-	b.yes(asked[0])
+	b.confirm(asked[0])
 	if w.done {
 		t.Error("a late response completed a read that had already failed")
 	}
@@ -462,11 +462,11 @@ func TestReadRound_WhoLeadsNoMoreGivesNoLeave(t *testing.T) {
 	}
 }
 
-func TestReadRound_RoundThatIsDamagedIsRefused(t *testing.T) {
+func TestReadRound_MalformedRoundIsRejected(t *testing.T) {
 	e := roundEntry{group: 300, to: 1 << 40, from: 2, term: 3}
 	whole := appendRound(nil, 1<<60, false, e.append(nil))
 	var got *Round
-	if err := DecodeMessages(whole, func(m *Message) { got = m.Round }); err != nil || got == nil || got.Seq != 1<<60 || got.Answer {
+	if err := DecodeMessages(whole, func(m *Message) { got = m.Round }); err != nil || got == nil || got.Seq != 1<<60 || got.IsResponse {
 		t.Fatalf("DecodeMessages() returned %+v, %v; want a request with sequence number 1<<60", got, err)
 	}
 	if all := (sentRound{m: got}).entries(); len(all) != 1 || all[0] != e {
@@ -495,7 +495,7 @@ func BenchmarkRound(b *testing.B) {
 		b.Run(fmt.Sprint(groups), func(b *testing.B) {
 			h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10}, 0)
 			for g := range groups {
-				c := RaftConfig{Group: uint32(g + 1), Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: &byHand{}, Applied: 1, AppliedTerm: 1}
+				c := RaftConfig{Group: uint32(g + 1), Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: &harness{}, Applied: 1, AppliedTerm: 1}
 				if err := h.Add(c); err != nil {
 					b.Fatal(err)
 				}
@@ -527,7 +527,7 @@ func BenchmarkRound(b *testing.B) {
 						e.to, e.from = e.from, e.to
 						yes = e.append(yes)
 					}
-					h.receiveAnswer(nodeID(2), &Round{Seq: m.Round.Seq, Answer: true, body: yes})
+					h.receiveResponse(nodeID(2), &Round{Seq: m.Round.Seq, IsResponse: true, body: yes})
 				})
 				fx.Reset()
 			}

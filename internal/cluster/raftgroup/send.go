@@ -47,10 +47,10 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 	if m.GetType() == raftpb.MsgHeartbeat {
 		r.readContexts.record(m)
 	}
-	if m.GetType() == raftpb.MsgAppResp && m.GetIndex() == 0 && r.inDoubt() {
+	if m.GetType() == raftpb.MsgAppResp && m.GetIndex() == 0 && r.recovering() {
 		// This is Raft's response to a leader from an earlier term. Mark it so that the leader
 		// knows why its term is ending.
-		m.Context = []byte(powerCutContext)
+		m.Context = []byte(powerLossContext)
 	}
 	node, ok := r.nodeOf(m.GetTo())
 	if !ok {
@@ -211,7 +211,7 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 		return
 	}
 	r.recordSender(m.Raft.GetFrom(), from)
-	if r.interceptForPowerCut(m.Raft) || !r.acceptable(m.Raft) {
+	if r.interceptForRecovery(m.Raft) || !r.acceptable(m.Raft) {
 		return
 	}
 	if kind := m.Raft.GetType(); h.abstains && (kind == raftpb.MsgPreVote || kind == raftpb.MsgPreVoteResp) {

@@ -12,29 +12,29 @@ const testSpareDelayMs = 5
 
 // leadWithSpare makes the replica the leader, with replica 3 as a spare that has just been sent a
 // frame.
-func (b *byHand) leadWithSpare() {
+func (b *harness) leadWithSpare() {
 	b.h.o.SpareDelayMs = testSpareDelayMs
 	b.lead()
-	b.acksOf(2, 3)
+	b.ackFrom(2, 3)
 	b.passMs(testSpareDelayMs)
 	b.write("first")
-	b.acksOf(2, 3)
+	b.ackFrom(2, 3)
 	b.sent(raftpb.MsgApp)
 }
 
-func (b *byHand) passMs(ms int64) {
+func (b *harness) passMs(ms int64) {
 	b.now += ms
 	b.h.Now(b.now)
 	b.work()
 }
 
-func (b *byHand) write(value string) {
+func (b *harness) write(value string) {
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", value)})
 	b.work()
 }
 
 // expectEntries checks how many entries were sent to replicas 2 and 3 since the previous call.
-func (b *byHand) expectEntries(when string, want ...int) {
+func (b *harness) expectEntries(when string, want ...int) {
 	b.t.Helper()
 	got := make([]int, 2)
 	for _, m := range b.sent(raftpb.MsgApp) {
@@ -45,12 +45,12 @@ func (b *byHand) expectEntries(when string, want ...int) {
 	}
 }
 
-func TestSpare_GetsSeveralCommitsInOneFrame(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestSpare_ReceivesSeveralCommitsInOneFrame(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.leadWithSpare()
 	for range 3 {
 		b.write("v")
-		b.acksOf(2)
+		b.ackFrom(2)
 	}
 	b.expectEntries("immediately", 3, 0)
 	if got, want := b.h.WakeAt(), b.now+testSpareDelayMs; got != want {
@@ -66,12 +66,12 @@ func TestSpare_GetsSeveralCommitsInOneFrame(t *testing.T) {
 }
 
 func TestSpare_TakesThePlaceOfASilentFollower(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.leadWithSpare()
 	b.write("v")
 	b.passMs(testSpareDelayMs)
 	b.expectEntries("after the delay", 1, 1)
-	b.acksOf(3)
+	b.ackFrom(3)
 	b.write("w")
 	if !slices.ContainsFunc(b.sent(raftpb.MsgApp), func(m *raftpb.Message) bool {
 		return m.GetTo() == 3 && len(m.GetEntries()) == 1
@@ -81,7 +81,7 @@ func TestSpare_TakesThePlaceOfASilentFollower(t *testing.T) {
 }
 
 func TestSpare_FrameHasALimitInBytes(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+	b := newHarness(t, voters(3), nil)
 	b.leadWithSpare()
 	for range 4 {
 		b.write(strings.Repeat("v", maxSpareBytes/4))
@@ -90,7 +90,7 @@ func TestSpare_FrameHasALimitInBytes(t *testing.T) {
 }
 
 func TestSpare_DoesNotWaitWhileTheCoordinatorUsesTheGroup(t *testing.T) {
-	g := newByHand(t, voters(3), nil)
+	g := newHarness(t, voters(3), nil)
 	g.h.o.Classify = func(entry []byte) Traits { return Traits{Urgent: strings.HasSuffix(string(entry), "fence")} }
 	g.leadWithSpare()
 	g.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "fence")})
@@ -103,8 +103,8 @@ func TestSpare_DoesNotWaitWhileTheCoordinatorUsesTheGroup(t *testing.T) {
 	g.expectEntries("a second later", 2, 1)
 }
 
-func TestSpare_KeepsNoLargeBuffer(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestSpare_DoesNotRetainLargeBuffers(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	b.leadWithSpare()
 	for range 2 * maxKeptSpareBytes / (maxSpareBytes / 2) {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", strings.Repeat("v", maxSpareBytes/2))})
@@ -117,18 +117,18 @@ func TestSpare_KeepsNoLargeBuffer(t *testing.T) {
 
 // A follower that resumes after a pause responds to all of its queued heartbeats in one burst. The
 // leader must send only one probe in return.
-func TestLeader_ProbesOnceForManyAnswersToHeartbeats(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
+func TestLeader_ProbesOnceForABurstOfHeartbeatResponses(t *testing.T) {
+	b := newHarness(t, voters(3), nil)
 	term := b.lead()
-	b.acksOf(2, 3)
+	b.ackFrom(2, 3)
 	b.h.Unreachable(nodeID(3))
 	for range 5 {
 		b.write("v")
-		b.acksOf(2)
+		b.ackFrom(2)
 	}
 	b.sent(raftpb.MsgApp)
 	for range 50 {
-		b.hear(newMessage(raftpb.MsgHeartbeatResp, 3, term))
+		b.receive(newMessage(raftpb.MsgHeartbeatResp, 3, term))
 	}
 	b.work()
 	b.expectEntries("after the pause", 0, 5)

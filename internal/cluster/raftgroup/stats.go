@@ -57,7 +57,7 @@ func (r *replica) addStats(s *stats.Raft) {
 	for _, round := range r.reads.rounds {
 		s.ReadsPending += len(round.readers)
 	}
-	for _, round := range r.reads.asked {
+	for _, round := range r.reads.hostRounds {
 		s.ReadsPending += len(round.readers)
 	}
 	s.ApplyLag += commit - min(r.applied, commit)
@@ -75,7 +75,7 @@ func (r *replica) addProgress(s *stats.Raft, commit uint64) {
 			s.Laggards++
 		}
 		if pr.RecentActive {
-			s.MostLag = max(s.MostLag, commit-min(pr.Match, commit))
+			s.MaxLag = max(s.MaxLag, commit-min(pr.Match, commit))
 		}
 	})
 }

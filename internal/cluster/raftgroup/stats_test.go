@@ -20,9 +20,9 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	var wrote, lost told
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &wrote})
 	c.run(300)
-	l.host.Read(testGroup, &readTold{})
+	l.host.Read(testGroup, &nopWaiter{})
 	c.run(300)
-	if s := l.host.Stats(); s.Applied != 1 || s.Refused+s.Unknown != 0 || s.ReadRounds != 1 || s.ReadRoundsOK != 1 || s.LogMemoryBytes == 0 || s.ApplyLag != 0 || s.ProposalsPending != 0 {
+	if s := l.host.Stats(); s.Applied != 1 || s.Rejected+s.Unknown != 0 || s.ReadRounds != 1 || s.ReadRoundsOK != 1 || s.LogMemoryBytes == 0 || s.ApplyLag != 0 || s.ProposalsPending != 0 {
 		t.Errorf("after a write and a read, Stats() = %+v, want one applied write, one confirmed round and "+
 			"nothing pending", s)
 	}
@@ -32,13 +32,13 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 
 	c.isolate(l, true)
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost"), Waiter: &lost})
-	l.host.Read(testGroup, &readTold{})
+	l.host.Read(testGroup, &nopWaiter{})
 	c.run(100)
 	if s := l.host.Stats(); s.ProposalsPending != 1 || s.ReadsPending != 1 {
 		t.Errorf("Stats() = %+v, want one pending proposal and one pending read", s)
 	}
 	early := told{early: true}
-	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: statemachine.AnswerEarly})
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: statemachine.AckEarly})
 	c.run(100)
 	if waiting, both := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k", "lost as well")); waiting != int64(both) {
 		t.Errorf("PendingBytes() = %d, want %d, which includes the write that was acknowledged early", waiting, both)
@@ -47,7 +47,7 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	if waiting := l.host.PendingBytes(); waiting != 0 {
 		t.Errorf("PendingBytes() = %d on the isolated leader, want 0", waiting)
 	}
-	if s := l.host.Stats(); s.LeadsLost != 1 || s.Leaderless != 1 || s.Unknown+s.Refused != 1 || s.ReadsFailed != 1 || s.ProposalsPending+s.ReadsPending != 0 {
+	if s := l.host.Stats(); s.LeadsLost != 1 || s.Leaderless != 1 || s.Unknown+s.Rejected != 1 || s.ReadsFailed != 1 || s.ProposalsPending+s.ReadsPending != 0 {
 		t.Errorf("isolated leader's Stats() = %+v, want one lost leadership, one failed write, one failed "+
 			"read and nothing pending", s)
 	}
@@ -57,7 +57,7 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	}
 	c.isolate(l, false)
 	c.run(2000)
-	if s := next.host.Stats(); s.Laggards != 0 || s.MostLag != 0 {
+	if s := next.host.Stats(); s.Laggards != 0 || s.MaxLag != 0 {
 		t.Errorf("after reconnecting, Stats() = %+v, want no lag", s)
 	}
 	next.host.Transfer(testGroup, l.replica())
@@ -86,13 +86,13 @@ func putEntry(k, v string) []byte {
 
 // A write with Proposal.Early is acknowledged without a quorum and is marked as such. An ordinary
 // write waits for the quorum.
-func TestStats_PutThatWantsTheLeadersWordAloneDoesNotWaitForTheMajority(t *testing.T) {
+func TestStats_EarlyWriteDoesNotWaitForAQuorum(t *testing.T) {
 	c := newWorld(t, 3, 0, 5)
 	l := c.mustLead()
 	c.run(500)
 	c.isolate(l, true)
 	var early, late told
-	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &early, Early: statemachine.AnswerEarly})
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &early, Early: statemachine.AckEarly})
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k2", "v"), Waiter: &late})
 	c.run(150)
 	if !early.done || !early.early || len(early.results) != 1 || early.results[0].Version == 0 {
@@ -103,7 +103,7 @@ func TestStats_PutThatWantsTheLeadersWordAloneDoesNotWaitForTheMajority(t *testi
 	}
 }
 
-type readTold struct{}
+type nopWaiter struct{}
 
-func (*readTold) Done()        {}
-func (*readTold) Failed(error) {}
+func (*nopWaiter) Done()        {}
+func (*nopWaiter) Failed(error) {}

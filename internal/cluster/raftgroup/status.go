@@ -32,11 +32,11 @@ type Status struct {
 	// configuration and would need a quorum in it, which may include replicas that have already
 	// left the group.
 	Sealed bool
-	// Recovering is set after a power failure, until the replica has caught up (see power_cut.go).
+	// Recovering is set after a power failure, until the replica has caught up (see power_loss.go).
 	// Awaited lists the voters that a recovering replica has yet to hear from. The replica does not
 	// take part in elections until Awaited is empty.
-	InDoubt bool
-	Awaited []Replica
+	Recovering bool
+	Awaited    []Replica
 }
 
 // Progress describes a follower from the leader's point of view.
@@ -82,7 +82,7 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Transferring: r.transferring != 0,
 		Installing:   r.installing,
 		Halted:       r.halted,
-		InDoubt:      r.inDoubt(),
+		Recovering:   r.recovering(),
 		Awaited:      r.awaitedVoters(),
 		Applying:     r.applying(),
 		Conf:         r.conf,
@@ -139,7 +139,7 @@ func (r *replica) lags(id uint64, pr *tracker.Progress, commit uint64) bool {
 func (r *replica) recordActive() {
 	if r.role != raft.StateLeader {
 		clear(r.lastActive)
-		clear(r.paces)
+		clear(r.followers)
 		return
 	}
 	maps.DeleteFunc(r.lastActive, func(id uint64, at int64) bool { return at < r.host.now-r.activeMs(id) })
@@ -150,7 +150,7 @@ func (r *replica) recordActive() {
 		if pr.RecentActive {
 			r.lastActive[id] = r.host.now
 		}
-		r.recordPace(id, &pr)
+		r.updateFollower(id, &pr)
 	})
 	r.needed = r.lowestNeeded(true)
 }

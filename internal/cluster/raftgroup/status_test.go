@@ -9,11 +9,11 @@ import (
 // peers.Gossip calls Status between Receive and Work, when Raft may already have seen a later term.
 // Status must not combine that term with the old leader role.
 func TestStatus_NeverReportsLeadershipInAnotherLeadersTerm(t *testing.T) {
-	b := newByHand(t, voters(3), nil)
-	b.pass(1000)
+	b := newHarness(t, voters(3), nil)
+	b.runTicks(1000)
 	term := b.lead()
 	b.ack()
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1)) // replica 2 is now the leader
+	b.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1)) // replica 2 is now the leader
 	if s := b.status(); s.Leads && s.Term != term {
 		t.Errorf("the replica was the leader in term %d, but Status() reports it as the leader in term %d",
 			term, s.Term)

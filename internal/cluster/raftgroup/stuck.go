@@ -21,7 +21,7 @@ const StuckMs = 2000
 
 // followerState is the leader's record of how well one follower is keeping up. It supplements
 // Raft's tracker.Progress. Times are on the host's clock.
-type pace struct {
+type followerState struct {
 	match     uint64
 	keptUpAt  int64  // when it was last in contact and either up to date or advancing
 	probeNext uint64 // first index in the next probe; 0 if not probing
@@ -40,22 +40,22 @@ type pace struct {
 }
 
 // followerOf returns the state of follower id, creating it if necessary.
-func (r *replica) paceOf(id uint64) *pace {
-	p := r.paces[id]
+func (r *replica) followerOf(id uint64) *followerState {
+	p := r.followers[id]
 	if p == nil {
 		now := r.host.now
-		maps.DeleteFunc(r.paces, func(id uint64, _ *pace) bool { return !r.conf.Has(id) })
-		p = &pace{keptUpAt: now, syncedAt: now - StuckMs, target: r.commit, targetAt: now}
-		r.paces[id] = p
+		maps.DeleteFunc(r.followers, func(id uint64, _ *followerState) bool { return !r.conf.Has(id) })
+		p = &followerState{keptUpAt: now, syncedAt: now - StuckMs, target: r.commit, targetAt: now}
+		r.followers[id] = p
 	}
 	return p
 }
 
 // updateFollower refreshes a follower's state from Raft's progress. The leader calls it for each
 // follower on every tick.
-func (r *replica) recordPace(id uint64, pr *tracker.Progress) {
+func (r *replica) updateFollower(id uint64, pr *tracker.Progress) {
 	now := r.host.now
-	p := r.paceOf(id)
+	p := r.followerOf(id)
 	p.probeNext = 0
 	if pr.State == tracker.StateProbe {
 		p.probeNext = pr.Next
@@ -85,7 +85,7 @@ func (r *replica) recordPace(id uint64, pr *tracker.Progress) {
 
 // isStuck reports whether a follower of this leader is stuck.
 func (r *replica) isStuck(id uint64) bool {
-	p := r.paces[id]
+	p := r.followers[id]
 	return p != nil && r.host.now-p.keptUpAt >= StuckMs
 }
 
@@ -101,7 +101,7 @@ func (h *Host) Lags() map[ring.NodeID]Lag {
 	lags := map[ring.NodeID]Lag{}
 	for _, r := range h.order {
 		for _, follower := range r.conf.nodes {
-			if p := r.paces[follower.id]; p != nil && r.group != MetaGroup {
+			if p := r.followers[follower.id]; p != nil && r.group != MetaGroup {
 				lag := lags[follower.node]
 				lag.Ms = max(lag.Ms, h.now-p.syncedAt)
 				lag.Stuck = lag.Stuck || r.isStuck(follower.id)
@@ -137,7 +137,7 @@ func (h *Host) Stuck() bool {
 // after every heartbeat.
 func (r *replica) shortenProbe(m *raftpb.Message) {
 	isBatch := m.GetType() == raftpb.MsgApp && len(m.Entries) > 1
-	if isBatch && r.isStuck(m.GetTo()) && r.paces[m.GetTo()].probeNext == m.GetIndex()+1 {
+	if isBatch && r.isStuck(m.GetTo()) && r.followers[m.GetTo()].probeNext == m.GetIndex()+1 {
 		m.Entries = m.Entries[:1]
 	}
 }
@@ -171,11 +171,11 @@ func (l *Loop) recordArrival(from ring.NodeID) {
 
 // rejectIntervalMs is the minimum interval between responses when a follower keeps rejecting the
 // same append.
-const answerRefusalMs = 10_000
+const rejectIntervalMs = 10_000
 
 // rejectedAppend identifies the last append to which a follower responded without accepting any
 // entries.
-type refusedAppend struct {
+type rejectedAppend struct {
 	term, index uint64
 	at          int64
 }
@@ -213,10 +213,10 @@ func (l *Loop) limitAppend(from ring.NodeID, m *Message) bool {
 	if term, err := r.log.Term(m.Raft.GetIndex()); err != nil || term != m.Raft.GetLogTerm() {
 		return true // the leader must learn that the logs differ
 	}
-	repeated := r.refused.term == m.Raft.GetTerm() && r.refused.index == m.Raft.GetIndex()
-	if repeated && l.host.now-r.refused.at < answerRefusalMs {
+	repeated := r.rejected.term == m.Raft.GetTerm() && r.rejected.index == m.Raft.GetIndex()
+	if repeated && l.host.now-r.rejected.at < rejectIntervalMs {
 		return false
 	}
-	r.refused = refusedAppend{m.Raft.GetTerm(), m.Raft.GetIndex(), l.host.now}
+	r.rejected = rejectedAppend{m.Raft.GetTerm(), m.Raft.GetIndex(), l.host.now}
 	return true
 }

@@ -96,15 +96,15 @@ func (tr *trace) run(d *datadriven.TestData) string {
 		tr.node(arg(0)).compact()
 	case "deliver":
 		from, to := tr.pair(arg(0))
-		tr.deliver(func(l *letter) bool { return l.from == from.id && l.to == to.id })
+		tr.deliver(func(l *envelope) bool { return l.from == from.id && l.to == to.id })
 	case "drop":
 		from, to := tr.pair(arg(0))
-		tr.drop(func(l *letter) bool { return l.from == from.id && l.to == to.id })
+		tr.drop(func(l *envelope) bool { return l.from == from.id && l.to == to.id })
 	case "stabilize":
 		tr.stabilize()
 	case "cut", "join":
 		for i := range d.CmdArgs {
-			tr.node(arg(i)).cut = d.Cmd == "cut"
+			tr.node(arg(i)).isolated = d.Cmd == "cut"
 		}
 		tr.drop(tr.unreachable)
 	case "stall", "resume":
@@ -129,25 +129,25 @@ func (tr *trace) run(d *datadriven.TestData) string {
 // and time passes only in response to commands in the trace file. Disks sync instantly unless they
 // are stalled.
 type trace struct {
-	t     *testing.T
-	now   int64
-	nodes []*traced
-	mail  []letter // messages in flight, oldest first
-	out   strings.Builder
+	t        *testing.T
+	now      int64
+	nodes    []*traced
+	inFlight []envelope // messages in flight, oldest first
+	out      strings.Builder
 	// names maps each entry's payload to the text that is displayed for it.
 	names  map[string]string
-	missed map[string]bool // lost messages already shown for this command
-	acks   map[way]string  // the last append response shown
-	turn   *traced         // the node that is currently running
+	missed map[string]bool  // lost messages already shown for this command
+	acks   map[route]string // the last append response shown
+	turn   *traced          // the node that is currently running
 }
 
-type way struct {
+type route struct {
 	from, to int
 	group    uint32
 }
 
 func newTrace(t *testing.T) *trace {
-	tr := &trace{t: t, now: 1_000_000, names: map[string]string{}, missed: map[string]bool{}, acks: map[way]string{}}
+	tr := &trace{t: t, now: 1_000_000, names: map[string]string{}, missed: map[string]bool{}, acks: map[route]string{}}
 	random := rand.Reader
 	rand.Reader = tr
 	t.Cleanup(func() { rand.Reader = random })
@@ -221,9 +221,9 @@ func (tr *trace) addNodes(count, learners int) {
 }
 
 // deliver delivers the messages currently in flight for which fits returns true.
-func (tr *trace) deliver(fits func(*letter) bool) {
-	var now []letter
-	tr.mail = slices.DeleteFunc(tr.mail, func(l letter) bool {
+func (tr *trace) deliver(fits func(*envelope) bool) {
+	var now []envelope
+	tr.inFlight = slices.DeleteFunc(tr.inFlight, func(l envelope) bool {
 		if fits(&l) {
 			now = append(now, l)
 			return true
@@ -237,23 +237,23 @@ func (tr *trace) deliver(fits func(*letter) bool) {
 
 // arrive delivers a message, and prints it along with its effects on the receiver. Heartbeats and
 // duplicate acknowledgements are printed only if they have an effect.
-func (tr *trace) arrive(l *letter) {
+func (tr *trace) arrive(l *envelope) {
 	n := tr.nodes[l.to-1]
-	sent := len(tr.mail)
+	sent := len(tr.inFlight)
 	effects := tr.during(func() {
 		n.receive(l)
 		n.work()
-		if l.asksForVote() && len(tr.mail) == sent {
+		if l.asksForVote() && len(tr.inFlight) == sent {
 			why := "it has a leader"
 			if n.parts[l.group] == nil {
 				why = "it has no replica yet"
 			}
 			n.say("does not answer: %s", why)
-			n.tell()
+			n.flush()
 		}
 	})
 	text := tr.text(l)
-	way := way{l.from, l.to, l.group}
+	way := route{l.from, l.to, l.group}
 	if effects == "" && (l.routine() || tr.acks[way] == text) {
 		return
 	}
@@ -275,8 +275,8 @@ func (tr *trace) during(f func()) string {
 }
 
 func (tr *trace) stabilize() {
-	for len(tr.mail) > 0 {
-		tr.deliver(func(*letter) bool { return true })
+	for len(tr.inFlight) > 0 {
+		tr.deliver(func(*envelope) bool { return true })
 	}
 }
 
@@ -289,8 +289,8 @@ func (tr *trace) elect(n *traced) {
 	tr.status()
 }
 
-func (tr *trace) drop(fits func(*letter) bool) {
-	tr.mail = slices.DeleteFunc(tr.mail, func(l letter) bool {
+func (tr *trace) drop(fits func(*envelope) bool) {
+	tr.inFlight = slices.DeleteFunc(tr.inFlight, func(l envelope) bool {
 		if fits(&l) {
 			tr.lost(&l)
 			return true
@@ -299,11 +299,13 @@ func (tr *trace) drop(fits func(*letter) bool) {
 	})
 }
 
-func (tr *trace) unreachable(l *letter) bool { return tr.nodes[l.from-1].cut || tr.nodes[l.to-1].cut }
+func (tr *trace) unreachable(l *envelope) bool {
+	return tr.nodes[l.from-1].isolated || tr.nodes[l.to-1].isolated
+}
 
 // lost prints a lost message, unless it is a heartbeat or the same message was already printed for
 // this command.
-func (tr *trace) lost(l *letter) {
+func (tr *trace) lost(l *envelope) {
 	line := fmt.Sprintf("%d->%d  LOST: %s\n", l.from, l.to, tr.text(l))
 	if !l.routine() && !tr.missed[line] {
 		tr.missed[line] = true

@@ -20,7 +20,7 @@ import (
 type traced struct {
 	*trace
 	id       int
-	cut      bool // whether it is isolated from all other nodes
+	isolated bool // whether it is isolated from all other nodes
 	stalled  bool // whether its disk has stopped syncing
 	h        *Host
 	parts    map[uint32]*tracedPart
@@ -39,7 +39,7 @@ type tracedPart struct {
 }
 
 // envelope is a message between two nodes. Exactly one of m, round and snapshot is set.
-type letter struct {
+type envelope struct {
 	from, to int
 	group    uint32
 	m        *raftpb.Message
@@ -50,11 +50,11 @@ type letter struct {
 
 // routine reports whether the message is a heartbeat or heartbeat response that does not confirm a
 // read.
-func (l *letter) routine() bool { return l.m != nil && IsPlainHeartbeat(l.m) }
+func (l *envelope) routine() bool { return l.m != nil && IsPlainHeartbeat(l.m) }
 
-func (l *letter) acknowledges() bool { return l.m != nil && l.m.GetType() == raftpb.MsgAppResp }
+func (l *envelope) acknowledges() bool { return l.m != nil && l.m.GetType() == raftpb.MsgAppResp }
 
-func (l *letter) asksForVote() bool {
+func (l *envelope) asksForVote() bool {
 	return l.m != nil && (l.m.GetType() == raftpb.MsgVote || l.m.GetType() == raftpb.MsgPreVote)
 }
 
@@ -85,11 +85,11 @@ func (n *traced) work() {
 		// Print the results of committed entries after the commit itself.
 		results := n.said
 		n.said = nil
-		n.tellRecords()
-		n.tellChanges()
-		n.tellLease()
+		n.printRecords()
+		n.printChanges()
+		n.printLease()
 		n.said = append(n.said, results...)
-		n.tell()
+		n.flush()
 		n.post()
 		newest, durable := n.h.Batches()
 		again = durable < newest && !n.stalled
@@ -106,15 +106,15 @@ func (n *traced) work() {
 		}
 		n.begin()
 	}
-	n.tell()
+	n.flush()
 }
 
 // post sends the messages that the last Work produced.
 func (n *traced) post() {
-	var sent []letter
+	var sent []envelope
 	for _, node := range slices.SortedFunc(maps.Keys(n.fx.Out), func(a, b ring.NodeID) int { return nodeIndex(a) - nodeIndex(b) }) {
 		err := DecodeMessages(slices.Clone(n.fx.Out[node]), func(m *Message) {
-			sent = append(sent, letter{from: n.id, to: nodeIndex(node), group: m.Group, m: m.Raft, round: m.Round})
+			sent = append(sent, envelope{from: n.id, to: nodeIndex(node), group: m.Group, m: m.Raft, round: m.Round})
 		})
 		if err != nil {
 			n.t.Fatal(err)
@@ -122,18 +122,18 @@ func (n *traced) post() {
 	}
 	for _, s := range n.fx.Snapshots {
 		img := n.parts[s.Group].image()
-		sent = append(sent, letter{from: n.id, to: nodeIndex(s.Node), group: s.Group, snapshot: &img, order: s})
+		sent = append(sent, envelope{from: n.id, to: nodeIndex(s.Node), group: s.Group, snapshot: &img, order: s})
 	}
 	for i := range sent {
 		if n.unreachable(&sent[i]) {
 			n.lost(&sent[i])
 			continue
 		}
-		n.mail = append(n.mail, sent[i])
+		n.inFlight = append(n.inFlight, sent[i])
 	}
 }
 
-func (n *traced) receive(l *letter) {
+func (n *traced) receive(l *envelope) {
 	if l.snapshot != nil {
 		img := l.snapshot
 		s := l.order
@@ -148,7 +148,7 @@ func (n *traced) receive(l *letter) {
 	if l.m != nil && n.parts[l.group] == nil && !l.asksForVote() && l.group == testGroup {
 		n.add(statemachine.NewGroup(types.Table(), l.group, statemachine.State{}), table(n.t), HardState{Replica: uint64(n.id)}, false)
 		n.say("begins a replica without data")
-		n.tell()
+		n.flush()
 	}
 	n.host().Receive(nodeID(l.from), &Message{Group: l.group, Raft: l.m, Round: l.round})
 }
@@ -264,7 +264,7 @@ func (p *tracedPart) Advance(index, term uint64, conf *Configuration) {
 }
 
 // printLease prints any change to the node's lease.
-func (n *traced) tellLease() {
+func (n *traced) printLease() {
 	end := n.h.LeaseEnd(testGroup)
 	switch {
 	case end > n.leaseEnd:

@@ -26,7 +26,7 @@ func (n *traced) say(format string, args ...any) {
 	n.said = append(n.said, fmt.Sprintf("      %d %s\n", n.id, fmt.Sprintf(format, args...)))
 }
 
-func (n *traced) tell() {
+func (n *traced) flush() {
 	for _, line := range n.said {
 		n.out.WriteString(line)
 	}
@@ -34,7 +34,7 @@ func (n *traced) tell() {
 }
 
 // printRecords prints any log entries that were overwritten.
-func (n *traced) tellRecords() {
+func (n *traced) printRecords() {
 	first := map[uint32]uint64{}
 	for i := range n.fx.Records {
 		rec := &n.fx.Records[i]
@@ -58,7 +58,7 @@ func span(first, last uint64) string {
 }
 
 // printChanges prints role changes and the entries that a leader has newly committed.
-func (n *traced) tellChanges() {
+func (n *traced) printChanges() {
 	for _, group := range slices.Sorted(maps.Keys(n.parts)) {
 		p := n.parts[group]
 		r := n.h.Inside(group)
@@ -94,9 +94,9 @@ func partition(group uint32) string {
 }
 
 // text returns the description of a message.
-func (tr *trace) text(l *letter) string {
+func (tr *trace) text(l *envelope) string {
 	switch {
-	case l.round != nil && l.round.Answer:
+	case l.round != nil && l.round.IsResponse:
 		return "read round: yes"
 	case l.round != nil:
 		return fmt.Sprintf("read round: does %d still lead?", l.from)

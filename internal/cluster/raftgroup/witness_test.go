@@ -30,7 +30,7 @@ func asksForVote(m *Message) bool {
 type witness struct {
 	t       *testing.T
 	seed    uint64
-	leaders map[uint64]reign // by term
+	leaders map[uint64]leaderID // by term
 	entries map[uint64]committed
 	digests map[uint64]uint64
 	// known is the highest index that any client has observed, through an acknowledged write or a
@@ -42,7 +42,7 @@ type witness struct {
 	reads, leaseReads, acknowledged, unknown int
 }
 
-type reign struct {
+type leaderID struct {
 	replica uint64
 	life    int // the node's life counter
 }
@@ -54,7 +54,7 @@ type committed struct {
 }
 
 func newWitness(t *testing.T, seed uint64) *witness {
-	return &witness{t: t, seed: seed, leaders: map[uint64]reign{}, entries: map[uint64]committed{}, digests: map[uint64]uint64{}}
+	return &witness{t: t, seed: seed, leaders: map[uint64]leaderID{}, entries: map[uint64]committed{}, digests: map[uint64]uint64{}}
 }
 
 func (v *witness) fatalf(format string, args ...any) {
@@ -63,20 +63,20 @@ func (v *witness) fatalf(format string, args ...any) {
 }
 
 // check looks for two leaders in one term. It is called after each step.
-func (v *witness) look(w *world) {
+func (v *witness) check(w *world) {
 	for _, n := range w.nodes {
 		s, ok := n.status()
 		if !ok || !s.Leads {
 			continue
 		}
-		now := reign{s.Replica, n.life}
+		now := leaderID{s.Replica, n.life}
 		if other, led := v.leaders[s.Term]; led && other != now {
 			v.fatalf("replicas %d and %d were both leaders in term %d, in incarnations %d and %d of their nodes",
 				other.replica, s.Replica, s.Term, other.life, n.life)
 		}
 		v.leaders[s.Term] = now
 	}
-	w.admin.look()
+	w.admin.poll()
 }
 
 // applied records that n has applied an entry, and checks that no node applied a different entry at
@@ -159,7 +159,7 @@ func (v *witness) saw(n *node, index, floor uint64, what string) {
 }
 
 func (o *op) Failed(err error) {
-	if errors.Is(err, ErrUnknown) || errors.Is(err, errEnded) {
+	if errors.Is(err, ErrUnknown) || errors.Is(err, errCrashed) {
 		o.v.unknown++
 	}
 	o.end(err)
@@ -177,7 +177,7 @@ func (o *op) end(err error) {
 func (v *witness) forget(n *node) {
 	for _, o := range v.ops {
 		if o.n == n && !o.over {
-			o.Failed(errEnded)
+			o.Failed(errCrashed)
 		}
 	}
 }

@@ -30,21 +30,21 @@ type world struct {
 	witness *witness
 	admin   admin
 
-	mail []packet // sent but not yet delivered
+	packets []packet // sent but not yet delivered
 	// These are the probabilities that a packet is lost, duplicated or delayed.
-	loss, twice, late float64
+	loss, duplicate, late float64
 	// cut marks the links, keyed by sender and receiver, that drop all packets.
 	cut map[[2]int]bool
 	// heldUntil delays the packets on a link until the given time, without dropping them.
-	stored  map[[2]int]int64
-	errands []errand // scheduled by after
+	heldUntil map[[2]int]int64
+	events    []delayedEvent // scheduled by after
 
 	electionTicks, heartbeatTicks int
 
 	// If weakFsync is set, records count as stored before they are synced, and every crash is a
 	// power failure. Only the nodes listed in lossy actually lose unsynced records.
 	weakFsync bool
-	forgetful []*node
+	lossy     []*node
 }
 
 type packet struct {
@@ -53,7 +53,7 @@ type packet struct {
 	frame    []byte
 }
 
-type errand struct {
+type delayedEvent struct {
 	due int64
 	run func()
 }
@@ -76,7 +76,7 @@ func newWorld(t *testing.T, voters, spare int, seed uint64) *world {
 func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, heartbeatTicks int) *world {
 	cryptotest.SetGlobalRandom(t, seed) // seeds Raft's election timeouts
 	w := &world{
-		t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1_000_000, cut: map[[2]int]bool{}, stored: map[[2]int]int64{},
+		t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1_000_000, cut: map[[2]int]bool{}, heldUntil: map[[2]int]int64{},
 		witness: newWitness(t, seed), electionTicks: electionTicks, heartbeatTicks: heartbeatTicks,
 	}
 	conf := Voters(voters)
@@ -146,25 +146,25 @@ func (w *world) describe() string {
 
 func (w *world) step() {
 	w.now += stepMs
-	due := w.errands
-	w.errands = nil
+	due := w.events
+	w.events = nil
 	for _, e := range due {
 		if e.due <= w.now {
 			e.run()
 		} else {
-			w.errands = append(w.errands, e)
+			w.events = append(w.events, e)
 		}
 	}
 	for _, n := range w.nodes {
-		n.takeMail()
+		n.receivePackets()
 		n.turn()
 	}
-	w.witness.look(w)
+	w.witness.check(w)
 }
 
 // after schedules f to run in ms milliseconds, regardless of the state of any node.
 func (w *world) after(ms int, f func()) {
-	w.errands = append(w.errands, errand{w.now + int64(ms), f})
+	w.events = append(w.events, delayedEvent{w.now + int64(ms), f})
 }
 
 // later schedules f to run on node n in ms milliseconds. The call is postponed while the node is
@@ -190,7 +190,7 @@ func (w *world) post(from, to int, frame []byte) {
 		return
 	}
 	times := 1
-	if w.rng.Float64() < w.twice {
+	if w.rng.Float64() < w.duplicate {
 		times = 2
 	}
 	for range times {
@@ -198,19 +198,19 @@ func (w *world) post(from, to int, frame []byte) {
 		if w.rng.Float64() < w.late {
 			delay = int64(w.rng.IntN(5000))
 		}
-		due := max(w.now+delay, w.stored[[2]int{from, to}])
-		w.mail = append(w.mail, packet{from, to, due, slices.Clone(frame)})
+		due := max(w.now+delay, w.heldUntil[[2]int{from, to}])
+		w.packets = append(w.packets, packet{from, to, due, slices.Clone(frame)})
 	}
 }
 
 // receivePackets moves the packets that are due into the node's inbox, or discards them if the node
 // is down.
-func (n *node) takeMail() {
+func (n *node) receivePackets() {
 	if n.host == nil {
 		n.inbox = nil
 	}
 	w := n.w
-	w.mail = slices.DeleteFunc(w.mail, func(p packet) bool {
+	w.packets = slices.DeleteFunc(w.packets, func(p packet) bool {
 		if p.to != n.index || p.due > w.now {
 			return false
 		}
@@ -269,10 +269,10 @@ func (w *world) follower() *node {
 // heal removes all injected faults and restarts the nodes that are down.
 func (w *world) heal() {
 	w.loss = 0
-	w.twice = 0
+	w.duplicate = 0
 	w.late = 0
 	clear(w.cut)
-	clear(w.stored)
+	clear(w.heldUntil)
 	for _, n := range w.nodes {
 		n.pausedUntil = 0
 		n.disk.stalledUntil = 0

@@ -95,7 +95,7 @@ type View struct {
 	Heard func(node ring.NodeID) bool
 	// Corrupt reports whether the node that holds r has reported the replica as corrupt. If the
 	// function is nil, no replica is considered corrupt.
-	Damaged func(group uint32, r raftgroup.Replica) bool
+	Corrupt func(group uint32, r raftgroup.Replica) bool
 	// Empty reports whether a group is a partition that has no keys. It may be nil.
 	Empty func(group uint32) bool
 	// HasReservedSplit reports whether a group is a partition for which a split is reserved. It may
@@ -117,7 +117,7 @@ type Action struct {
 	Lost uint64
 	// Corrupt is the ID of a replica that Change removes because its node has reported it as
 	// corrupt.
-	Damaged uint64
+	Corrupt uint64
 }
 
 // driver holds the inputs from which a single call to Drive chooses a group's next step.
@@ -196,8 +196,8 @@ func (d *driver) report() Action {
 // nextStep returns the most urgent step that brings the group's configuration closer to its target.
 func (d *driver) nextStep() Action {
 	// First remove any replica that has to leave without waiting for its replacement.
-	if id := d.damaged(); id != 0 {
-		return Action{Change: d.remove(id), Damaged: id}
+	if id := d.corruptReplica(); id != 0 {
+		return Action{Change: d.remove(id), Corrupt: id}
 	}
 	if id := d.pl.Replace; d.mayReplace(id) {
 		if id == d.st.Replica { // a leader cannot remove itself
@@ -224,7 +224,7 @@ func (d *driver) nextStep() Action {
 
 	// Once the learners have caught up, a single change gives every replica its target role.
 	// Leadership is transferred last.
-	change, ready := d.changeOfRoles()
+	change, ready := d.roleChange()
 	switch {
 	case !ready:
 		return Action{}
@@ -261,7 +261,7 @@ func (d *driver) missingReplicas() (missing []raftgroup.Replica) {
 // roleChange returns the change that promotes, demotes and removes replicas to match the target. It
 // never demotes or removes the leader's own replica, which is left to the next leader. ready is
 // false if the group must first wait for replicas to become active or to catch up.
-func (d *driver) changeOfRoles() (c raftgroup.Change, ready bool) {
+func (d *driver) roleChange() (c raftgroup.Change, ready bool) {
 	if voters, active := d.targetVoters(); active <= voters/2 {
 		return c, false // the change could not commit without a majority
 	}

@@ -13,14 +13,14 @@ import (
 
 // scene is a test fixture that holds a Mover and its inputs for a group led by replica 1.
 type scene struct {
-	m    *Mover
-	st   raftgroup.Status
-	pl   meta.Placement
-	all  []raftgroup.Progress
-	v    View
-	now  time.Time
-	rest map[ring.NodeID]bool
-	deaf map[ring.NodeID]bool // nodes for which View.Heard returns false
+	m         *Mover
+	st        raftgroup.Status
+	pl        meta.Placement
+	all       []raftgroup.Progress
+	v         View
+	now       time.Time
+	declining map[ring.NodeID]bool
+	silent    map[ring.NodeID]bool // nodes for which View.Heard returns false
 }
 
 func node(i int) ring.NodeID { return ring.NodeID{byte(i)} }
@@ -36,7 +36,7 @@ func target(ids ...int) (list []meta.Replica) {
 // newScene returns a fixture for a group with the given voters and learners. Its target consists of
 // the voters.
 func newScene(voters []int, learners ...int) *scene {
-	s := &scene{m: New(4), now: time.Unix(1_000_000, 0), rest: map[ring.NodeID]bool{}, deaf: map[ring.NodeID]bool{}}
+	s := &scene{m: New(4), now: time.Unix(1_000_000, 0), declining: map[ring.NodeID]bool{}, silent: map[ring.NodeID]bool{}}
 	var list []raftgroup.Replica
 	for _, id := range voters {
 		list = append(list, raftgroup.Replica{ID: uint64(id), Node: node(id)})
@@ -58,8 +58,8 @@ func newScene(voters []int, learners ...int) *scene {
 				f(p)
 			}
 		},
-		PeerDeclines: func(n ring.NodeID) bool { return s.rest[n] },
-		Heard:        func(n ring.NodeID) bool { return !s.deaf[n] },
+		PeerDeclines: func(n ring.NodeID) bool { return s.declining[n] },
+		Heard:        func(n ring.NodeID) bool { return !s.silent[n] },
 	}
 	return s
 }
@@ -110,7 +110,7 @@ func TestMover_NothingIsChangedAtTheWrongTime(t *testing.T) {
 		"not sealed":   func(s *scene) { s.st.Sealed = false },
 		"transferring": func(s *scene) { s.st.Transferring = true },
 		"older target": func(s *scene) { s.st.Conf.Revision = 5 },
-		"resting":      func(s *scene) { s.v.Declines, s.rest[node(2)] = true, true },
+		"resting":      func(s *scene) { s.v.Declines, s.declining[node(2)] = true, true },
 	} {
 		s := newScene([]int{1, 2})
 		s.retarget(1, 2, 3)
@@ -119,7 +119,7 @@ func TestMover_NothingIsChangedAtTheWrongTime(t *testing.T) {
 	}
 }
 
-func TestMover_MoveGoesByALearnerThatHasCaughtUp(t *testing.T) {
+func TestMover_PromotesALearnerOnlyAfterItCatchesUp(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
 	s.wants(t, "new replica is missing", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
@@ -138,7 +138,7 @@ func TestMover_MoveGoesByALearnerThatHasCaughtUp(t *testing.T) {
 	s.wants(t, "all replicas are ready", change(raftgroup.Change{Promote: []uint64{4}, Remove: []uint64{3}}))
 }
 
-func TestMover_NoChangeWithoutMostOfTheTarget(t *testing.T) {
+func TestMover_RequiresAMajorityOfTheTarget(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2)
 	s.progress(2).Active = false
@@ -147,7 +147,7 @@ func TestMover_NoChangeWithoutMostOfTheTarget(t *testing.T) {
 	s.wants(t, "both", change(raftgroup.Change{Remove: []uint64{3}}))
 }
 
-func TestMover_LeaderRemovesEverybodyButItself(t *testing.T) {
+func TestMover_LeaderNeverRemovesOrDemotesItself(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(2, 3)
 	s.wants(t, "leader is not in the target", Action{Transfer: 2})
@@ -157,7 +157,7 @@ func TestMover_LeaderRemovesEverybodyButItself(t *testing.T) {
 	s.wants(t, "leader is a learner in the target", Action{Transfer: 2})
 }
 
-func TestMover_MovesThatTidyAreSpacedAndThoseThatHealAreNot(t *testing.T) {
+func TestMover_RateLimitsRebalancingButNotRepairs(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
 	add := change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}})
@@ -174,7 +174,7 @@ func TestMover_MovesThatTidyAreSpacedAndThoseThatHealAreNot(t *testing.T) {
 func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.pl.Target = target(2, 3, 1)
-	s.rest[node(2)] = true
+	s.declining[node(2)] = true
 	s.progress(3).CaughtUp = false
 	s.wants(t, "no preferred replica can lead", Action{})
 	s.progress(3).CaughtUp = true
@@ -186,7 +186,7 @@ func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
 	s.m.KeepLeaders = false
 	s.wants(t, "only the second choice can lead", Action{Transfer: 3})
 	s.wants(t, "transfer in flight", Action{})
-	delete(s.rest, node(2))
+	delete(s.declining, node(2))
 	s.now = s.now.Add(TransferInterval)
 	s.wants(t, "first choice can lead", Action{Transfer: 2})
 	s.now = s.now.Add(TransferInterval)
@@ -209,16 +209,16 @@ func TestMover_EmptyPartitionsGetTheirLeadersWithoutSpacing(t *testing.T) {
 	s.wants(t, "second partition, empty", Action{Transfer: 2})
 }
 
-func TestMover_LearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
+func TestMover_RemovesAnInactiveLearnerOnALiveNode(t *testing.T) {
 	s := newScene([]int{1, 2}, 3)
 	s.retarget(1, 2, 3)
 	s.progress(3).Active = false
 	s.progress(3).CaughtUp = false
 	s.wants(t, "learner has just become inactive", Action{})
 	s.now = s.now.Add(defaultLearnerTimeout - 1)
-	s.deaf[node(3)] = true
+	s.silent[node(3)] = true
 	s.wants(t, "learner's node is silent", Action{})
-	delete(s.deaf, node(3))
+	delete(s.silent, node(3))
 	s.wants(t, "learner's node is responsive again", Action{})
 	s.now = s.now.Add(defaultLearnerTimeout)
 	want := change(raftgroup.Change{Remove: []uint64{3}})
@@ -226,7 +226,7 @@ func TestMover_LearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
 	s.wants(t, "node was responsive for the whole timeout", want)
 }
 
-func TestMover_WhatANodeKeepsAndWhatItMakes(t *testing.T) {
+func TestMover_NodeKeepsAndCreatesOnlyAssignedReplicas(t *testing.T) {
 	s := newScene([]int{1, 2})
 	s.pl.Actual = target(1)
 	s.pl.Target = target(2)

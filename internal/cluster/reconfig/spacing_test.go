@@ -8,7 +8,7 @@ import (
 
 // startTimes polls s at random intervals for one minute, starting as many operations as it allows,
 // and returns their start times.
-func begun(s spacing, rng *rand.Rand) (at []time.Time) {
+func startTimes(s spacing, rng *rand.Rand) (at []time.Time) {
 	start := time.Unix(1_000_000, 0)
 	for now := start; now.Sub(start) < time.Minute; now = now.Add(time.Duration(rng.Int64N(int64(Every)))) {
 		for s.take(now) {
@@ -18,10 +18,10 @@ func begun(s spacing, rng *rand.Rand) (at []time.Time) {
 	return at
 }
 
-func TestSpacing_NoWindowHoldsMoreThanItsShare(t *testing.T) {
+func TestSpacing_LimitsTheRateInEveryWindow(t *testing.T) {
 	for _, partitions := range []int{1, 16, 64, 1024, 16384} {
 		for _, s := range []spacing{newSpacing(movesSpread, partitions, maxMoveInterval), newSpacing(transfersSpread, partitions, maxTransferInterval)} {
-			at := begun(s, rand.New(rand.NewPCG(1, uint64(partitions))))
+			at := startTimes(s, rand.New(rand.NewPCG(1, uint64(partitions))))
 			for _, window := range []time.Duration{Every, time.Second, 10 * time.Second} {
 				most := int((window+Every)/s.interval) + 1
 				end := 0
@@ -39,10 +39,10 @@ func TestSpacing_NoWindowHoldsMoreThanItsShare(t *testing.T) {
 	}
 }
 
-func TestSpacing_WhatIsSpacedIsNotSlowedByRareLooks(t *testing.T) {
+func TestSpacing_InfrequentPollingDoesNotLowerTheRate(t *testing.T) {
 	for _, partitions := range []int{16, 64, 1024, 16384} {
 		s := newSpacing(movesSpread, partitions, maxMoveInterval)
-		n := len(begun(s, rand.New(rand.NewPCG(2, uint64(partitions)))))
+		n := len(startTimes(s, rand.New(rand.NewPCG(2, uint64(partitions)))))
 		if want := int(time.Minute / s.interval); n < want*9/10 {
 			t.Errorf("%d partitions, interval %v: %d operations started in a minute, want about %d",
 				partitions, s.interval, n, want)

@@ -18,7 +18,7 @@ const (
 )
 
 // ErrTruncated is returned when a message is shorter than its header or length fields require.
-var ErrCutOff = errors.New("truncated relay message")
+var ErrTruncated = errors.New("truncated relay message")
 
 // Append appends the encoding of r to dst and returns the extended slice.
 func (r *Report) Append(dst []byte) []byte {
@@ -30,7 +30,7 @@ func (r *Report) Append(dst []byte) []byte {
 // DecodeReport decodes a report. The State of the result aliases b.
 func DecodeReport(b []byte) (Report, error) {
 	if len(b) < reportBytes {
-		return Report{}, ErrCutOff
+		return Report{}, ErrTruncated
 	}
 	return Report{Cursor{le.Uint64(b), le.Uint64(b[8:])}, b[reportBytes:]}, nil
 }
@@ -56,13 +56,13 @@ func (u *Update) Append(dst []byte) []byte {
 // DecodeUpdate decodes an update. The State of each entry aliases b.
 func DecodeUpdate(b []byte) (Update, error) {
 	if len(b) < updateBytes {
-		return Update{}, ErrCutOff
+		return Update{}, ErrTruncated
 	}
 	u := Update{Source: le.Uint64(b), From: le.Uint64(b[8:]), To: le.Uint64(b[16:])}
 	silent := le.Uint32(b[24:])
 	b = b[updateBytes:]
 	if uint64(silent) > uint64(len(b)/idBytes) {
-		return Update{}, ErrCutOff
+		return Update{}, ErrTruncated
 	}
 	for range silent {
 		u.Silent = append(u.Silent, ring.NodeID(b))
@@ -70,7 +70,7 @@ func DecodeUpdate(b []byte) (Update, error) {
 	}
 	for len(b) > 0 {
 		if len(b) < entryBytes || uint64(le.Uint32(b[idBytes+8:])) > uint64(len(b)-entryBytes) {
-			return Update{}, ErrCutOff
+			return Update{}, ErrTruncated
 		}
 		end := entryBytes + int(le.Uint32(b[idBytes+8:]))
 		u.Entries = append(u.Entries, Entry{ring.NodeID(b), le.Uint64(b[idBytes:]), b[entryBytes:end]})

@@ -17,7 +17,7 @@ type receiver struct {
 	states map[ring.NodeID]string
 }
 
-func (r *receiver) take(t *testing.T, sent Update) (complete bool) {
+func (r *receiver) apply(t *testing.T, sent Update) (complete bool) {
 	t.Helper()
 	u, err := DecodeUpdate(sent.Append(nil))
 	if err != nil {
@@ -34,13 +34,13 @@ func (r *receiver) take(t *testing.T, sent Update) (complete bool) {
 
 // The test loses, duplicates and reorders updates at random, and occasionally replaces the relay. A
 // single reply from the current relay must then bring the receiver up to date.
-func TestTable_OneAnswerRepairsLostAndLateUpdates(t *testing.T) {
+func TestTable_OneReplyRepairsLostAndLateUpdates(t *testing.T) {
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		table := NewTable(1)
 		want := map[ring.NodeID]string{}
 		r := &receiver{states: map[ring.NodeID]string{}}
-		var onTheWay []Update
+		var inFlight []Update
 		for range 100 {
 			switch rng.IntN(20) {
 			case 0: // a new relay takes over, and every node reports to it
@@ -49,14 +49,14 @@ func TestTable_OneAnswerRepairsLostAndLateUpdates(t *testing.T) {
 					table.Set(Entry{node, 1, []byte(state)})
 				}
 			case 1, 2, 3, 4, 5:
-				if u, ok := table.News(); ok {
-					onTheWay = append(onTheWay, u)
+				if u, ok := table.Publish(); ok {
+					inFlight = append(inFlight, u)
 				}
 			case 6, 7:
-				onTheWay = append(onTheWay, table.Since(r.cursor))
+				inFlight = append(inFlight, table.Since(r.cursor))
 			case 8, 9, 10, 11, 12:
-				if len(onTheWay) > 0 {
-					r.take(t, onTheWay[rng.IntN(len(onTheWay))])
+				if len(inFlight) > 0 {
+					r.apply(t, inFlight[rng.IntN(len(inFlight))])
 				}
 			default:
 				e := Entry{ring.NodeID{byte(rng.IntN(8))}, 1, []byte{byte(rng.IntN(3))}}
@@ -64,13 +64,13 @@ func TestTable_OneAnswerRepairsLostAndLateUpdates(t *testing.T) {
 				want[e.Node] = string(e.State)
 			}
 		}
-		if !r.take(t, table.Since(r.cursor)) || !maps.Equal(r.states, want) {
+		if !r.apply(t, table.Since(r.cursor)) || !maps.Equal(r.states, want) {
 			t.Fatalf("seed %d: receiver's states = %q, want %q", seed, r.states, want)
 		}
 	}
 }
 
-func TestTable_RepeatedReportsAreNoNews(t *testing.T) {
+func TestTable_IdenticalReportsProduceNoUpdate(t *testing.T) {
 	table := NewTable(1)
 	report := func() {
 		for node := range byte(100) {
@@ -79,17 +79,17 @@ func TestTable_RepeatedReportsAreNoNews(t *testing.T) {
 		table.SetMembers(everyNode, nil)
 	}
 	report()
-	first, _ := table.News()
+	first, _ := table.Publish()
 	cursor, _ := Cursor{}.After(&first)
 	report()
-	if u, ok := table.News(); ok {
+	if u, ok := table.Publish(); ok {
 		t.Errorf("after identical reports, Publish() = %+v, want no update", u)
 	}
 	if u := table.Since(cursor); len(u.Append(nil)) != updateBytes {
 		t.Errorf("Since(up-to-date cursor) = %+v, want an empty update", u)
 	}
 	table.Set(Entry{ring.NodeID{7}, 2, []byte("state")})
-	if u, _ := table.News(); len(u.Entries) != 1 || u.Entries[0].Boot != 2 {
+	if u, _ := table.Publish(); len(u.Entries) != 1 || u.Entries[0].Boot != 2 {
 		t.Errorf("after a restart, Publish() = %+v, want one entry with Boot 2", u)
 	}
 }
@@ -102,16 +102,16 @@ func TestTable_DropsSilentAndRemovedNodes(t *testing.T) {
 	for _, node := range []ring.NodeID{heard, silent, removed} {
 		table.Set(Entry{Node: node})
 	}
-	table.News()
+	table.Publish()
 	table.SetMembers(func(node ring.NodeID) bool { return node != removed }, []ring.NodeID{silent})
-	if u, ok := table.News(); !ok || len(u.Silent) != 1 || u.Silent[0] != silent {
+	if u, ok := table.Publish(); !ok || len(u.Silent) != 1 || u.Silent[0] != silent {
 		t.Errorf("after a node went silent, Publish() = %+v, want that node listed as silent", u)
 	}
 	if u := table.Since(Cursor{}); len(u.Entries) != 1 || u.Entries[0].Node != heard {
 		t.Errorf("Since(zero cursor) returned entries %+v, want only the responsive member", u.Entries)
 	}
 	table.Heard(silent)
-	if u, ok := table.News(); !ok || len(u.Silent) != 0 {
+	if u, ok := table.Publish(); !ok || len(u.Silent) != 0 {
 		t.Errorf("after Heard, Publish() = %+v, want an update with no silent nodes", u)
 	}
 }

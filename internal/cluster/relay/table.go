@@ -124,7 +124,7 @@ func (t *Table) Since(c Cursor) Update {
 
 // Publish returns the changes made since the previous call, for broadcasting to all nodes. It
 // returns false if nothing has changed.
-func (t *Table) News() (Update, bool) {
+func (t *Table) Publish() (Update, bool) {
 	if t.published == t.version {
 		return Update{}, false
 	}

@@ -44,13 +44,13 @@ func (pl *placement) balance() {
 // during this call to Place, since moving it transfers no data. The next best is a replica that is
 // not the preferred leader. The hash breaks ties.
 type rank struct {
-	costs, leads bool
-	hash         uint64
+	movesData, leads bool
+	hash             uint64
 }
 
 func (r rank) before(o rank) bool {
-	if r.costs != o.costs {
-		return o.costs
+	if r.movesData != o.movesData {
+		return o.movesData
 	}
 	if r.leads != o.leads {
 		return o.leads
@@ -60,28 +60,28 @@ func (r rank) before(o rank) bool {
 
 // balanceLeaders is the equivalent of balance for preferred leaders. Each step moves a different
 // replica to the front of a partition's list.
-func (pl *placement) balanceFirsts() {
+func (pl *placement) balanceLeaders() {
 	if pl.replicas == 0 {
 		return
 	}
 	lists := make([][]int, len(pl.nodes)) // partitions for which each node is the preferred leader
 	for p, set := range pl.sets {
 		lists[set[0]] = append(lists[set[0]], p)
-		pl.nodes[set[0]].first.have++
+		pl.nodes[set[0]].leaders.have++
 	}
 	b := balancer{
-		acct:  func(n int) *account { return &pl.nodes[n].first },
+		acct:  func(n int) *account { return &pl.nodes[n].leaders },
 		lists: lists,
 		rank: func(p, _, to int) (rank, bool) {
 			at := slices.Index(pl.sets[p], to)
-			return rank{costs: at >= pl.kept[p], hash: hashPair(pl.nodes[to].hash, p)}, at >= 0
+			return rank{movesData: at >= pl.kept[p], hash: hashPair(pl.nodes[to].hash, p)}, at >= 0
 		},
 		move: func(p, from, to int) {
 			at := slices.Index(pl.sets[p], to)
 			pl.sets[p][0] = to
 			pl.sets[p][at] = from
-			pl.nodes[from].first.have--
-			pl.nodes[to].first.have++
+			pl.nodes[from].leaders.have--
+			pl.nodes[to].leaders.have++
 		},
 	}
 	b.run()
@@ -181,7 +181,7 @@ func (b *balancer) path(start int, end func(*account) bool, backwards bool) bool
 			}
 			previous[next] = at
 			if end(b.acct(next)) {
-				return b.take(next, previous, backwards)
+				return b.movePath(next, previous, backwards)
 			}
 			queue = append(queue, next)
 		}
@@ -200,7 +200,7 @@ func ordered(near, far int, backwards bool) (from, to int) {
 
 // movePath executes the steps of the path recorded in previous, working from last back to the
 // start. It reports whether every step succeeded.
-func (b *balancer) take(last int, previous []int, backwards bool) bool {
+func (b *balancer) movePath(last int, previous []int, backwards bool) bool {
 	for at := last; previous[at] >= 0; at = previous[at] {
 		if !b.step(ordered(previous[at], at, backwards)) {
 			return false

@@ -2,7 +2,7 @@ package ring
 
 import "testing"
 
-func TestSlot_ReadThatTheSlotHasLeftIsRefused(t *testing.T) {
+func TestSlot_ReadIsRejectedIfThePartitionHasSplit(t *testing.T) {
 	before := Even(4)
 	_, last := before.Range(1)
 	now, err := before.Split(last, 4)

@@ -29,7 +29,7 @@ func Place(members []Member, partitions, replicas int, present [][]NodeID) [][]N
 	pl.keep(present)
 	pl.fill()
 	pl.balance()
-	pl.balanceFirsts()
+	pl.balanceLeaders()
 	out := make([][]NodeID, partitions)
 	for p, set := range pl.sets {
 		out[p] = make([]NodeID, len(set))
@@ -48,7 +48,7 @@ type node struct {
 	zoneName string
 	zone     int // index into placement.zones
 	held     account
-	first    account
+	leaders  account
 }
 
 // account compares the number of replicas or preferred leaderships that a node holds with its fair

@@ -22,7 +22,7 @@ func testID(n int) (id NodeID) {
 
 // equalMembers returns n members of equal capacity, assigned round-robin to the given number of
 // zones.
-func equals(n, zones int) []Member {
+func equalMembers(n, zones int) []Member {
 	members := make([]Member, n)
 	for i := range members {
 		members[i] = Member{ID: testID(i), Capacity: 1, Zone: fmt.Sprint("zone ", i%zones)}
@@ -72,7 +72,7 @@ func moved(before, after [][]NodeID) int {
 	return count
 }
 
-func firstsMoved(before, after [][]NodeID) int {
+func leadersMoved(before, after [][]NodeID) int {
 	count := 0
 	for p := range after {
 		if before[p][0] != after[p][0] {
@@ -132,9 +132,9 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 			t.Fatalf("node %v holds %d replicas, want its share of %.3f, rounded up or down",
 				n.id, got, float(n.held.share))
 		}
-		if got, most := firsts[n.id], boundedCeil(n.first.share); got > most {
+		if got, most := firsts[n.id], boundedCeil(n.leaders.share); got > most {
 			t.Fatalf("node %v is the preferred leader of %d partitions, want at most %d (share %.3f)",
-				n.id, got, most, float(n.first.share))
+				n.id, got, most, float(n.leaders.share))
 		}
 	}
 }
@@ -148,7 +148,7 @@ func drawShape(t *rapid.T) (partitions, replicas int) {
 	return rapid.SampledFrom([]int{1, 3, 8, 16, 64, 100}).Draw(t, "partitions"), rapid.IntRange(1, 5).Draw(t, "replicas")
 }
 
-func TestPlacement_KeepsItsRulesWhateverTheMembersWere(t *testing.T) {
+func TestPlacement_SatisfiesItsRulesAfterAnyMembershipChange(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		var placed [][]NodeID
@@ -158,7 +158,7 @@ func TestPlacement_KeepsItsRulesWhateverTheMembersWere(t *testing.T) {
 			checkRules(t, members, partitions, replicas, placed)
 			if again := Place(members, partitions, replicas, placed); !reflect.DeepEqual(again, placed) {
 				t.Fatalf("a second call to Place moved %d replicas and %d preferred leaders, want none",
-					moved(placed, again), firstsMoved(placed, again))
+					moved(placed, again), leadersMoved(placed, again))
 			}
 			replicas = rapid.IntRange(1, 5).Draw(t, "replicas next")
 		}
@@ -206,7 +206,7 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 		for n := 1; n <= 40; n++ {
 			for _, partitions := range []int{64, 256} {
 				const replicas = 3
-				members := equals(n+1, zones)
+				members := equalMembers(n+1, zones)
 				before := Place(members[:n], partitions, replicas, nil)
 				after := Place(members, partitions, replicas, before)
 				grown := len(after[0]) - len(before[0])
@@ -241,7 +241,7 @@ func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 		partitions := rapid.SampledFrom([]int{64, 100, 256}).Draw(t, "partitions")
 		n := rapid.IntRange(3, 20).Draw(t, "nodes")
 		next := 1000
-		members := equals(n, 1)
+		members := equalMembers(n, 1)
 		placed := Place(members, partitions, replicas, nil)
 		for range rapid.IntRange(1, 8).Draw(t, "steps") {
 			before := placed
@@ -265,7 +265,7 @@ func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 				t.Fatalf("adding a node to %d nodes moved %d of %d replicas, want at most 1.35 "+
 					"times its share", n, got, all)
 			}
-			if got := firstsMoved(before, placed); got > partitions/(n+1)+8 {
+			if got := leadersMoved(before, placed); got > partitions/(n+1)+8 {
 				t.Fatalf("adding a node to %d nodes changed the preferred leader of %d of %d partitions, "+
 					"want at most its share plus 8", n, got, partitions)
 			}
@@ -284,20 +284,20 @@ func TestPlacement_IsTheSameInEveryVersion(t *testing.T) {
 		}
 		return hex.EncodeToString(h.Sum(nil)[:8])
 	}
-	mixed := equals(7, 3)
+	mixed := equalMembers(7, 3)
 	for i := range mixed {
 		mixed[i].Capacity = uint32(i + 1)
 	}
-	three := Place(equals(3, 1), 64, 3, nil)
+	three := Place(equalMembers(3, 1), 64, 3, nil)
 	for name, c := range map[string]struct {
 		placed [][]NodeID
 		want   string
 	}{
-		"one node":             {Place(equals(1, 1), 64, 3, nil), "a9bd056a800e501e"},
+		"one node":             {Place(equalMembers(1, 1), 64, 3, nil), "a9bd056a800e501e"},
 		"three nodes":          {three, "030deffa9fae712b"},
-		"a fourth joins":       {Place(equals(4, 1), 64, 3, three), "ab1934c3c787de3c"},
+		"a fourth joins":       {Place(equalMembers(4, 1), 64, 3, three), "ab1934c3c787de3c"},
 		"seven in three zones": {Place(mixed, 128, 3, nil), "31615aae4955a707"},
-		"twenty nodes":         {Place(equals(20, 4), 256, 3, nil), "17a8d5ffff0e6719"},
+		"twenty nodes":         {Place(equalMembers(20, 4), 256, 3, nil), "17a8d5ffff0e6719"},
 	} {
 		if got := digest(c.placed); got != c.want {
 			t.Errorf("%s: placement digest = %s, want %s; nodes running different versions would disagree "+
@@ -326,7 +326,7 @@ func placeWithoutPresent(members []Member, partitions, replicas int) [][]NodeID 
 // This test measures the benefit of passing the current placement to Place, compared with plain
 // consistent hashing. Run it with -v to print the figures quoted in
 // docs/decisions/0009-placement.md.
-func TestPlace_IsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T) {
+func TestPlace_IsEvenAndMovesTheMinimum(t *testing.T) {
 	const partitions, replicas, tries = 256, 3, 20
 	for _, n := range []int{3, 4, 6, 10, 20, 50} {
 		var alone, place, worstAlone, worstPlace int
@@ -335,7 +335,7 @@ func TestPlace_IsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T
 		leastPlace := partitions
 		mostPlace := 0
 		for try := range tries {
-			members := equals(n+1+try, 1)[try:]
+			members := equalMembers(n+1+try, 1)[try:]
 			before := placeWithoutPresent(members[:n], partitions, replicas)
 			after := placeWithoutPresent(members, partitions, replicas)
 			alone += moved(before, after)
@@ -369,7 +369,7 @@ func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
 	for _, c := range []struct{ nodes, least, most int }{
 		{3, 192, 192}, {4, 153, 154}, {6, 109, 110}, {10, 69, 70}, {20, 36, 37}, {50, 15, 16},
 	} {
-		members := equals(c.nodes+1, 1)
+		members := equalMembers(c.nodes+1, 1)
 		before := Place(members[:c.nodes], partitions, replicas, nil)
 		joined := Place(members, partitions, replicas, before)
 		if got := moved(before, joined); got != c.least {
@@ -407,7 +407,7 @@ func most(m map[NodeID]int) int {
 
 func BenchmarkPlace(b *testing.B) {
 	for _, c := range []struct{ nodes, partitions int }{{5, 64}, {20, 256}, {100, 4096}} {
-		members := equals(c.nodes+1, 3)
+		members := equalMembers(c.nodes+1, 3)
 		before := Place(members[:c.nodes], c.partitions, 3, nil)
 		b.Run(fmt.Sprintf("new/nodes=%d/partitions=%d", c.nodes, c.partitions), func(b *testing.B) {
 			for b.Loop() {

@@ -158,6 +158,6 @@ func (pl *placement) setShares() {
 		divide(all, firsts)
 	}
 	for n := range pl.nodes {
-		pl.nodes[n].first.share = firsts[n].got
+		pl.nodes[n].leaders.share = firsts[n].got
 	}
 }

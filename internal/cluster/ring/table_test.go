@@ -41,7 +41,7 @@ func TestTable_FollowsFromTheFirstSlots(t *testing.T) {
 	})
 }
 
-func TestTable_WithoutAPlaceForEverySlotIsRefused(t *testing.T) {
+func TestTable_InvalidFirstSlotsAreRejected(t *testing.T) {
 	for _, firsts := range [][]uint16{{1}, {0, 0}, {0, 5, 5}, {0, Slots}, {NoSlots}} {
 		if _, err := FromFirsts(len(firsts), firsts); err == nil {
 			t.Errorf("FromFirsts(%v) succeeded, want an error", firsts)

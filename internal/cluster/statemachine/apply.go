@@ -11,16 +11,16 @@ import (
 
 // IsRejected reports whether an error from Group.Apply means that the entry was rejected. A
 // rejected entry counts as applied, but was not executed.
-func Refused(err error) bool { return err == ErrMoved || err == ErrLocked }
+func IsRejected(err error) bool { return err == ErrMoved || err == ErrLocked }
 
 // ErrMoved is returned for an entry that uses a key that a split has moved to another group. No
 // part of the entry was executed.
-var ErrMoved error = raftgroup.RefusedError("the key belongs to another partition now")
+var ErrMoved error = raftgroup.RejectedError("the key belongs to another partition now")
 
 // ErrLocked is returned for an entry that uses a key or an idempotency key that the prepared
 // transaction has locked. No part of the entry was executed. This is rare, because the leader
 // normally delays such an entry until the transaction finishes (see gate.go).
-var ErrLocked error = raftgroup.RefusedError("a transaction across partitions has locked the key")
+var ErrLocked error = raftgroup.RejectedError("a transaction across partitions has locked the key")
 
 // Apply applies the next log entry to t and passes its results to sink. If the entry is a retry of
 // a write that was already executed, the table is left unchanged and sink receives the stored
@@ -50,7 +50,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	} else {
 		err = g.applyWrite(t, index, term, entry, sink)
 	}
-	if err == nil || Refused(err) {
+	if err == nil || IsRejected(err) {
 		g.Advance(index, term, nil)
 	}
 	if err != nil {
@@ -89,7 +89,7 @@ type write struct {
 // applyWrite applies a single write, which is either a whole entry or one member of a shared entry
 // (see shared.go).
 func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sink command.Sink) error {
-	if err := g.refuse(entry); err != nil {
+	if err := g.checkConflicts(entry); err != nil {
 		return err
 	}
 	w := write{table: t, index: index, term: term, entry: entry, sink: sink}
@@ -111,7 +111,7 @@ func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sin
 // check may depend only on the entry and the replicated state, because all replicas must reach the
 // same decision. Any other limit belongs in the admit methods of package partition, which run
 // before the write is logged.
-func (g *Group) refuse(entry []byte) error {
+func (g *Group) checkConflicts(entry []byte) error {
 	if g.movedSlots.end != 0 && g.applier.Uses(entry, g.movedSlots.beyond) {
 		return ErrMoved
 	}
@@ -157,7 +157,7 @@ func (g *Group) stepBack(t *store.Table, index uint64, to int64) {
 	g.logSummary.Changed = index
 	// Keys have disappeared without an entry of their own, so the watches have missed changes.
 	if g.watches != nil {
-		g.watches.end()
+		g.watches.wakeAll()
 		g.watches = nil
 	}
 }
@@ -190,7 +190,7 @@ func (g *Group) deduplicate(w *write) (isNew bool) {
 		if count != 1 || !s.canStoreAny(s.last) {
 			replyBytes := g.applier.ReturnedBytes(w.table, w.index, w.entry)
 			if status := s.replyStatus(w.session, count, replyBytes); status != wire.OK {
-				s.refuseBegun(w.session, count, status)
+				s.rejectCurrent(w.session, count, status)
 				return false
 			}
 		}
@@ -199,7 +199,7 @@ func (g *Group) deduplicate(w *write) (isNew bool) {
 		// The entry combines writes from several sessions (see once.go). If any of them is a retry,
 		// the applier executes none of them and reports the entry as having failed a check.
 		s.purge(w.logTime)
-		g.applier.SetRefused(!s.allNew(w.entry, w.logTime))
+		g.applier.SetRejected(!s.allNew(w.entry, w.logTime))
 	}
 	return true
 }
@@ -213,7 +213,7 @@ func (g *Group) execute(w *write) error {
 		return err
 	}
 	s := g.sessions
-	if command.HasOnce(w.entry) && !g.applier.Refused() {
+	if command.HasOnce(w.entry) && !g.applier.Rejected() {
 		s.recordAll(w.entry, w.logTime)
 	}
 	if w.hasSession {

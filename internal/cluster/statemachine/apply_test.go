@@ -8,7 +8,7 @@ import (
 )
 
 // counter is a test group in which a single session increments keys.
-type counter struct{ *divided }
+type counter struct{ *groupWithTable }
 
 // incr applies an increment of key with the given sequence number, and returns its result.
 func (c counter) incr(key string, seq uint64) (r command.Result, err error) {
@@ -19,7 +19,7 @@ func (c counter) incr(key string, seq uint64) (r command.Result, err error) {
 }
 
 func TestApply_RetryGetsTheStoredResultAndChangesNothing(t *testing.T) {
-	c := counter{newDivided(t)}
+	c := counter{newGroupWithTable(t)}
 	for _, step := range []struct {
 		seq  uint64
 		want int64
@@ -30,8 +30,8 @@ func TestApply_RetryGetsTheStoredResultAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestApply_RefusedWriteUsesItsIndexButNeitherTheClockNorItsSession(t *testing.T) {
-	c := counter{newDivided(t)}
+func TestApply_RejectedWriteOnlyConsumesItsIndex(t *testing.T) {
+	c := counter{newGroupWithTable(t)}
 	if err := c.apply(split(1, 5), nil); err != nil { // moves every key that this test uses
 		t.Fatal(err)
 	}

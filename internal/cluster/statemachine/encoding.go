@@ -171,7 +171,7 @@ func (o *outcome) append(dst []byte) []byte {
 	for i := range o.n {
 		r, value := o.get(i)
 		dst = binary.AppendUvarint(dst, uint64(r.status))
-		dst = append(dst, byte(r.kind), flagIf(r.cut, 1))
+		dst = append(dst, byte(r.kind), flagIf(r.discarded, 1))
 		dst = binary.AppendVarint(dst, r.int)
 		dst = binary.AppendUvarint(dst, r.version)
 		dst = binary.AppendVarint(dst, r.expireAt)
@@ -215,7 +215,7 @@ func (d *decoder) outcome() outcome {
 	for range d.Count(7) {
 		r := result{status: wire.Status(d.AtMost(math.MaxUint16))}
 		r.kind = command.ResultKind(d.Byte())
-		r.cut = d.Byte() == 1
+		r.discarded = d.Byte() == 1
 		r.int = d.Signed()
 		r.version = d.Number()
 		r.expireAt = d.Signed()

@@ -86,7 +86,7 @@ func FuzzState(f *testing.F) {
 	})
 }
 
-func TestDecode_StateOfAnotherVersionIsRefusedByName(t *testing.T) {
+func TestDecode_RejectsStateFromAnotherVersion(t *testing.T) {
 	b := someState()
 	for _, b[0] = range []byte{1, stateFormat + 1} {
 		if _, err := decodeState(b); !errors.Is(err, errState) || !strings.Contains(err.Error(), "another version") {

@@ -75,11 +75,11 @@ func NewGate(commands *command.Table, locks *PublishedLocks) *LockGate {
 func (g *LockGate) mayBeLocked() bool { return len(g.tail) > 0 || g.locks.Pending() != nil }
 
 // MayReject reports whether a write appended now could be rejected because of a lock or a split.
-func (g *LockGate) MayRefuse() bool { return g.splitAt != 0 || g.mayBeLocked() }
+func (g *LockGate) MayReject() bool { return g.splitAt != 0 || g.mayBeLocked() }
 
 // HasReleased reports whether proposals are still delayed even though no transaction is open
 // anymore.
-func (g *LockGate) HasReleased() bool { return len(g.delayed) > 0 && len(g.openBatches()) == 0 }
+func (g *LockGate) HasReleased() bool { return len(g.delayed) > 0 && len(g.openTransactions()) == 0 }
 
 // Admit delays the arriving proposals that conflict with an open transaction. It returns the
 // others, along with any delayed proposals that no longer have to wait. Proposals that have waited
@@ -89,7 +89,7 @@ func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, e
 	if allPass && len(g.delayed) == 0 {
 		return arrived, nil, nil // the common case
 	}
-	open := g.openBatches()
+	open := g.openTransactions()
 	expired = g.expire(open, nowMs)
 	g.release(open)
 	for _, p := range arrived {
@@ -101,7 +101,7 @@ func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, e
 		g.tail = append(g.tail, loggedMessage{index: noIndex, message: m})
 		p.Owned = false // m aliases the entry, so the host must not reuse its buffer
 		g.admitted = append(g.admitted, p)
-		open = g.openBatches()
+		open = g.openTransactions()
 		g.release(open)
 	}
 	admitted = g.admitted
@@ -125,7 +125,7 @@ func messageOf(entry []byte) txn.Message {
 
 // openTransactions returns the locks of the transactions that may be prepared at the end of the
 // log.
-func (g *LockGate) openBatches() (open []*Locks) {
+func (g *LockGate) openTransactions() (open []*Locks) {
 	// The published locks may be ahead of the last call to Applied. That is safe, because at worst
 	// it keeps a transaction open for longer.
 	if l := g.locks.Pending(); l != nil {

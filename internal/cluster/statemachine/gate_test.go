@@ -18,22 +18,22 @@ import (
 // gated is a replica that runs a real Group behind a LockGate. Tests describe its entries with
 // lines in the syntax of testdata/participant.
 type gated struct {
-	*byHand
-	group   *Group
-	table   *store.Table
-	packer  *EntryPacker
-	locks   PublishedLocks
-	lines   map[string]string // maps an entry, without its header, to its line
-	log     []string
-	refused int
+	*harness
+	group    *Group
+	table    *store.Table
+	packer   *EntryPacker
+	locks    PublishedLocks
+	lines    map[string]string // maps an entry, without its header, to its line
+	log      []string
+	rejected int
 }
 
 func newGated(t *testing.T) *gated {
 	g := &gated{group: NewGroup(types.Table(), 1, State{Term: 1, Index: 1}), table: table(t), lines: map[string]string{}}
 	g.packer = NewPacker(PackerConfig{
-		LogTime: func() int64 { return g.group.Timestamp() }, TimestampAt: 8, Commands: types.Table(), Refusal: gatedMachine{g}.Refusal,
+		LogTime: func() int64 { return g.group.Timestamp() }, TimestampAt: 8, Commands: types.Table(), ClientError: gatedMachine{g}.ClientError,
 	})
-	g.byHand = newByHand(t, voters(3), func(c *raftgroup.RaftConfig) {
+	g.harness = newHarness(t, voters(3), func(c *raftgroup.RaftConfig) {
 		c.Machine = gatedMachine{g}
 		c.Gate = NewGate(types.Table(), &g.locks)
 		c.Packer = g.packer
@@ -43,7 +43,7 @@ func newGated(t *testing.T) *gated {
 
 type gatedMachine struct{ *gated }
 
-func (m gatedMachine) Refusal(reason error) error { return reason }
+func (m gatedMachine) ClientError(reason error) error { return reason }
 
 func (m gatedMachine) Advance(index, term uint64, conf *raftgroup.Configuration) {
 	m.group.Advance(index, term, conf)
@@ -55,7 +55,7 @@ func (m gatedMachine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter
 	m.locks.Update(m.group)
 	m.log = append(m.log, m.lines[string(entry[command.HeaderBytes:])])
 	if err != nil {
-		m.refused++
+		m.rejected++
 	}
 	return err
 }
@@ -74,7 +74,7 @@ func (g *gated) entry(line string) (entry []byte) {
 
 // streamed is a fake StreamWaiter.
 type streamed struct {
-	told
+	fakeWaiter
 	stream         any
 	alone, watched bool
 	entry          []byte
@@ -104,14 +104,14 @@ func (g *gated) expect(want ...string) {
 	g.t.Helper()
 	g.ack()
 	g.ack() // commits the proposals that the first commit released
-	if !slices.Equal(g.log, want) || g.refused != 0 {
+	if !slices.Equal(g.log, want) || g.rejected != 0 {
 		g.t.Errorf("%d entries were rejected (want 0), and the applied entries are\n%q, want\n%q",
-			g.refused, g.log, want)
+			g.rejected, g.log, want)
 	}
 	g.log = nil
 }
 
-func TestGate_WriteThatMeetsALockFollowsTheFinishDirectly(t *testing.T) {
+func TestGate_ConflictingWriteIsAppendedRightAfterTheFinish(t *testing.T) {
 	g := newGated(t)
 	g.lead()
 	g.propose("prepare 1.1 set:a:1", "set:a:2", "set:b:2", "finish 1.1 commit", "prepare 1.2 set:a:3", "set:a:4")
@@ -136,7 +136,7 @@ func TestGate_LaterWritesOfAStreamDoNotOvertake(t *testing.T) {
 	g.expect("finish 1.1 commit", "set:a:2", "set:b:1", "set:d:1 session=2>1", "set:d:2 session=3>2", "set:b:2")
 }
 
-func TestGate_VoteOfNoReleasesTheWrites(t *testing.T) {
+func TestGate_NegativeVoteReleasesDelayedWrites(t *testing.T) {
 	g := newGated(t)
 	g.lead()
 	g.propose("prepare 1.1 a@99 set:a:1", "set:a:2")
@@ -154,21 +154,21 @@ func TestGate_FinishOfAnOldEpochReleasesNothing(t *testing.T) {
 	g.expect("finish 1.1 commit epoch=2", "set:a:2")
 }
 
-func TestGate_NewLeaderKnowsTheBatchesThatItHasNotApplied(t *testing.T) {
+func TestGate_NewLeaderHonorsUnappliedPrepares(t *testing.T) {
 	g := newGated(t)
 	m := newMessage(raftpb.MsgApp, 2, 1)
 	m.Index = proto.Uint64(1)
 	m.LogTerm = proto.Uint64(1)
 	m.Commit = proto.Uint64(1)
 	m.Entries = []*raftpb.Entry{{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: g.entry("prepare 1.1 set:a:1")}}
-	g.hear(m)
+	g.receive(m)
 	g.work()
 	g.lead()
 	g.propose("set:a:2", "set:b:2")
 	g.expect("prepare 1.1 set:a:1", "set:b:2")
 }
 
-func TestGate_WaitingWriteIsRefusedInTheEnd(t *testing.T) {
+func TestGate_DelayedWriteFailsOnTimeoutOrLeaderChange(t *testing.T) {
 	g := newGated(t)
 	term := g.lead()
 	first := g.propose("prepare 1.1 set:a:1", "set:a:2")
@@ -178,34 +178,34 @@ func TestGate_WaitingWriteIsRefusedInTheEnd(t *testing.T) {
 		if ms == 1000 {
 			second = g.propose("set:a:3")
 		}
-		g.pass(100)
-		g.beat()
+		g.runTicks(100)
+		g.ackHeartbeats()
 	}
 	if !errors.Is(first.err, ErrLocked) || second.err != nil {
 		t.Errorf("after MaxLockWaitMs, the writes returned %v and %v; want ErrLocked for the first and "+
 			"nil for the second", first.err, second.err)
 	}
-	g.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1))
-	g.pass(100)
+	g.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1))
+	g.runTicks(100)
 	if !errors.Is(second.err, raftgroup.ErrNotLeader) || g.h.PendingBytes() != 0 {
 		t.Errorf("after losing leadership, the delayed write returned %v with %d bytes pending; want "+
 			"ErrNotLeader and 0", second.err, g.h.PendingBytes())
 	}
 }
 
-func TestGate_LeaderAloneAcknowledgesNoWriteWhileABatchMayBePending(t *testing.T) {
+func TestGate_NoEarlyAckWhileATransactionIsOpen(t *testing.T) {
 	g := newGated(t)
 	g.lead()
 	g.propose("prepare 1.1 set:a:1")
-	var early told
-	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:1"), Waiter: &early, Early: AnswerEarly})
+	var early fakeWaiter
+	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:1"), Waiter: &early, Early: AckEarly})
 	g.work()
 	if early.done {
 		t.Error("a write was acknowledged early while a transaction may be prepared")
 	}
 }
 
-func TestGate_StreamKeepsItsOrderWhenItsFirstWriteIsRefused(t *testing.T) {
+func TestGate_StreamStaysOrderedWhenItsFirstWriteExpires(t *testing.T) {
 	g := newGated(t)
 	g.lead()
 	first := g.propose("prepare 1.1 set:a:1", "set:a:2!")
@@ -214,13 +214,13 @@ func TestGate_StreamKeepsItsOrderWhenItsFirstWriteIsRefused(t *testing.T) {
 		if ms == 1000 {
 			g.propose("set:b:1!")
 		}
-		g.pass(100)
-		g.beat()
+		g.runTicks(100)
+		g.ackHeartbeats()
 	}
-	g.pass(50)
+	g.runTicks(50)
 	// This write is still queued during the tick in which the first write expires.
 	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:2"), Waiter: &streamed{stream: g}})
-	g.pass(50)
+	g.runTicks(50)
 	if !errors.Is(first.err, ErrLocked) {
 		t.Fatalf("after MaxLockWaitMs, the first write returned %v, want ErrLocked", first.err)
 	}

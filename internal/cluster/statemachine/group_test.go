@@ -26,7 +26,7 @@ func table(t testing.TB) *store.Table {
 	return table
 }
 
-func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
+func TestGroup_TimestampsNeverDecreaseWithSmallClockErrors(t *testing.T) {
 	g := NewGroup(types.Table(), 1, State{Term: 3, Index: 9, Timestamp: 1000})
 	tab := table(t)
 	for _, step := range []struct{ now, want int64 }{{900, 1000}, {1001, 1001}, {-5, 1001}, {5000, 5000}, {1400, 5000}} {
@@ -46,7 +46,7 @@ func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
 	}
 }
 
-func TestGroup_RefusedRecordLeavesNoTrace(t *testing.T) {
+func TestGroup_RejectedRecordHasNoEffect(t *testing.T) {
 	g := NewGroup(types.Table(), 1, State{})
 	first := prepare(g, 10_000, entry())
 	e := entry()
@@ -130,7 +130,7 @@ func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r
 	return r
 }
 
-func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *testing.T) {
+func TestGroup_RetryIsDeduplicatedAcrossClockJumps(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
 	g := NewGroup(types.Table(), 1, State{})
 	tab := table(t)
@@ -142,7 +142,7 @@ func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *t
 	}
 }
 
-func TestGroup_WithRareWritesForgetsSessionsToo(t *testing.T) {
+func TestGroup_MostlyIdleGroupStillPurgesSessions(t *testing.T) {
 	g := NewGroup(types.Table(), 1, State{})
 	tab := table(t)
 	for i := range int64(3 * clockJumpSessions) {

@@ -12,7 +12,7 @@ import (
 
 // Each entry in this test combines the writes of two scripts. An entry that mixes a new write with
 // a retry must not be executed, and must not record the new write.
-func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
+func TestSession_EntryContainingARetryIsNotExecuted(t *testing.T) {
 	table := store.New(store.Options{})
 	defer table.Close()
 	g := NewGroup(types.Table(), 1, State{})

@@ -35,7 +35,7 @@ type PackerConfig struct {
 	// are rejected individually.
 	SharedBytes int
 	Commands    *command.Table
-	Refusal     func(reason error) error
+	ClientError func(reason error) error
 }
 
 // NewPacker returns a packer for one group.

@@ -13,7 +13,7 @@ import (
 
 // A follower learns of a log time that is ahead of its own clock, and then becomes leader. It must
 // raise the timestamps of its own proposals to that time.
-func TestPacker_LeadersTimestampsAreNotBehindThoseOfOthers(t *testing.T) {
+func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 	const ahead = 1 << 40
 	for name, learn := range map[string]func(g *gated){
 		"from an entry": func(g *gated) {
@@ -24,7 +24,7 @@ func TestPacker_LeadersTimestampsAreNotBehindThoseOfOthers(t *testing.T) {
 			m.LogTerm = proto.Uint64(1)
 			m.Commit = proto.Uint64(2)
 			m.Entries = []*raftpb.Entry{e}
-			g.hear(m)
+			g.receive(m)
 			g.work()
 		},
 		"from a snapshot": func(g *gated) {

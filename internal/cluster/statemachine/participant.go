@@ -16,8 +16,8 @@ import (
 // participant is a group's replicated two-phase commit state.
 type participant struct {
 	// high is the highest transaction ID that the group has seen. A Fence raises it to (epoch, 0).
-	high    txn.ID
-	pending *pendingBatch // nil if no transaction is prepared
+	high     txn.ID
+	prepared *preparedTransaction // nil if no transaction is prepared
 	// shared maps each other partition to the last committed transaction in which both partitions
 	// took part. While that transaction is still prepared in the other partition, no later one can
 	// commit there and overwrite the ID. Recovery can therefore always find the outcomes that it
@@ -28,7 +28,7 @@ type participant struct {
 // preparedTransaction is a cross-partition transaction that the group has voted to commit and whose
 // Finish it has not applied yet. It represents one of the coordinator's batches, which may combine
 // many client transactions.
-type pendingBatch struct {
+type preparedTransaction struct {
 	locks           *Locks
 	writes, replies []byte // see command.CommitParts
 	// tableTime is the log time of the Prepare. The table's clock is frozen at this time until the
@@ -39,8 +39,8 @@ type pendingBatch struct {
 
 // Locks returns the locks of the prepared transaction, or nil if there is none.
 func (g *Group) Locks() *Locks {
-	if b := g.participant.pending; b != nil {
-		return b.locks
+	if tx := g.participant.prepared; tx != nil {
+		return tx.locks
 	}
 	return nil
 }
@@ -48,8 +48,8 @@ func (g *Group) Locks() *Locks {
 // tableTime returns the time to which the table's clock should be set. That is the log time, unless
 // a prepared transaction has frozen the clock.
 func (g *Group) tableTime() int64 {
-	if b := g.participant.pending; b != nil {
-		return b.tableTime
+	if tx := g.participant.prepared; tx != nil {
+		return tx.tableTime
 	}
 	return g.appliedTime
 }
@@ -65,26 +65,26 @@ func (g *Group) applyTransaction(
 	}
 	g.barrier = txn.ID{}
 	s := &g.participant
-	answer := txn.Answer{Verdict: txn.Stale, Index: index, Before: s.high}
+	reply := txn.Reply{Verdict: txn.Stale, Index: index, Before: s.high}
 	if m.SenderEpoch() >= s.high.Epoch {
-		answer.Verdict = txn.Yes
+		reply.Verdict = txn.Yes
 		switch m := m.(type) {
 		case *txn.Prepare:
-			answer.Verdict, err = g.prepare(t, index, timestamp, m)
+			reply.Verdict, err = g.prepare(t, index, timestamp, m)
 		case *txn.Finish:
 			err = g.finish(t, index, term, timestamp, m)
 		case *txn.Fence:
-			s.fence(m, &answer)
+			s.fence(m, &reply)
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("applying the cross-partition transaction message in entry %d: %w", index, err)
 	}
 	if sink != nil {
-		if s.pending != nil {
-			answer.Pending = s.pending.locks.ID
+		if s.prepared != nil {
+			reply.Pending = s.prepared.locks.ID
 		}
-		sink.Result(0, &command.Result{Kind: command.ResultBytes, Bytes: answer.Append(nil), Version: index})
+		sink.Result(0, &command.Result{Kind: command.ResultBytes, Bytes: reply.Append(nil), Version: index})
 	}
 	return nil
 }
@@ -95,7 +95,9 @@ func (s *participant) raise(id txn.ID) {
 	}
 }
 
-func (s *participant) isPending(id txn.ID) bool { return s.pending != nil && s.pending.locks.ID == id }
+func (s *participant) isPrepared(id txn.ID) bool {
+	return s.prepared != nil && s.prepared.locks.ID == id
+}
 
 // splitBody wraps command.Table.SplitCommit to accept a Prepare with an empty body.
 func splitBody(commands *command.Table, m *txn.Prepare) (command.CommitParts, error) {
@@ -113,17 +115,17 @@ func (g *Group) prepare(t *store.Table, index uint64, timestamp int64, m *txn.Pr
 	switch {
 	case err != nil:
 		return 0, err
-	case s.isPending(m.ID):
+	case s.isPrepared(m.ID):
 		return txn.Yes, nil
 	case m.ID.Compare(s.high) <= 0:
 		return txn.Old, nil
 	}
-	b := &pendingBatch{replies: body.Replies(), tableTime: timestamp}
-	b.locks = newLocks(m, &body, b.replies)
-	verdict := g.vote(t, index, m, body.Checks, b)
+	tx := &preparedTransaction{replies: body.Replies(), tableTime: timestamp}
+	tx.locks = newLocks(m, &body, tx.replies)
+	verdict := g.vote(t, index, m, body.Checks, tx)
 	if verdict == txn.Yes {
-		b.writes = body.Writes()
-		s.pending = b
+		tx.writes = body.Writes()
+		s.prepared = tx
 	}
 	// A no vote is final too. A duplicate of this message must not receive a yes after the
 	// coordinator has aborted.
@@ -135,25 +137,25 @@ func (g *Group) prepare(t *store.Table, index uint64, timestamp int64, m *txn.Pr
 // that have an expiration time as written, which makes readers wait. The transaction found those
 // keys alive, so a client that sees one of them expire must also see the transaction's effects.
 func (g *Group) vote(
-	t *store.Table, index uint64, m *txn.Prepare, checks []command.KeyVersion, b *pendingBatch,
+	t *store.Table, index uint64, m *txn.Prepare, checks []command.KeyVersion, tx *preparedTransaction,
 ) txn.Verdict {
 	switch {
-	case g.participant.pending != nil:
+	case g.participant.prepared != nil:
 		return txn.Occupied
-	case g.movedSlots.end != 0 && g.hasMoved(m, b.locks):
+	case g.movedSlots.end != 0 && g.hasMoved(m, tx.locks):
 		return txn.Moved
-	case b.replies != nil && !g.sessions.allNew(b.replies, b.tableTime):
+	case tx.replies != nil && !g.sessions.allNew(tx.replies, tx.tableTime):
 		return txn.Repeated
 	case m.AfterIndex != 0 && index != m.AfterIndex+1:
 		return txn.Conflict
 	}
 	for _, check := range checks {
-		holds, expires := g.applier.CheckPasses(t, check, b.tableTime)
+		holds, expires := g.applier.CheckPasses(t, check, tx.tableTime)
 		if !holds {
 			return txn.Conflict
 		}
 		if expires {
-			b.locks.keys[string(check.Key)] = true
+			tx.locks.keys[string(check.Key)] = true
 		}
 	}
 	return txn.Yes
@@ -173,13 +175,13 @@ func (g *Group) hasMoved(m *txn.Prepare, l *Locks) bool {
 // aborted and its locks are released.
 func (g *Group) finish(t *store.Table, index, term uint64, timestamp int64, m *txn.Finish) error {
 	s := &g.participant
-	if b := s.pending; s.isPending(m.ID) {
+	if tx := s.prepared; s.isPrepared(m.ID) {
 		if m.Commit {
-			if err := g.commit(t, index, term, timestamp, b); err != nil {
+			if err := g.commit(t, index, term, timestamp, tx); err != nil {
 				return err
 			}
 		}
-		s.pending = nil
+		s.prepared = nil
 	}
 	s.raise(m.ID) // so that a late Prepare is rejected
 	s.raise(txn.ID{Epoch: m.Epoch})
@@ -187,26 +189,26 @@ func (g *Group) finish(t *store.Table, index, term uint64, timestamp int64, m *t
 }
 
 // commit applies the writes of the prepared transaction and stores its replies.
-func (g *Group) commit(t *store.Table, index, term uint64, timestamp int64, b *pendingBatch) error {
-	if b.writes != nil {
-		if err := g.applyWatched(t, index, b.writes, nil); err != nil {
+func (g *Group) commit(t *store.Table, index, term uint64, timestamp int64, tx *preparedTransaction) error {
+	if tx.writes != nil {
+		if err := g.applyWatched(t, index, tx.writes, nil); err != nil {
 			return err
 		}
 	}
-	if b.replies != nil {
-		g.sessions.tick(b.replies, term, timestamp)
-		g.sessions.recordAll(b.replies, timestamp)
+	if tx.replies != nil {
+		g.sessions.tick(tx.replies, term, timestamp)
+		g.sessions.recordAll(tx.replies, timestamp)
 	}
-	if b.locks.AllKeys && !b.locks.allWritten {
-		g.barrier = b.locks.ID
+	if tx.locks.AllKeys && !tx.locks.allWritten {
+		g.barrier = tx.locks.ID
 	}
 	s := &g.participant
 	if s.shared == nil {
 		s.shared = map[int]txn.ID{}
 	}
-	for _, other := range b.locks.Participants {
+	for _, other := range tx.locks.Participants {
 		if other != int(g.id)-1 {
-			s.shared[other] = b.locks.ID
+			s.shared[other] = tx.locks.ID
 		}
 	}
 	return nil
@@ -235,9 +237,9 @@ func (g *Group) Shared() map[int]txn.ID { return g.participant.shared }
 // all transaction IDs. It is used when the data is carried over into a new cluster, where epochs
 // start over.
 func (g *Group) LeaveTransactions(t *store.Table, commit bool) error {
-	if b := g.participant.pending; b != nil && commit {
+	if tx := g.participant.prepared; tx != nil && commit {
 		g.Advance(g.applied+1, g.appliedTerm, nil) // give the written keys a new version
-		if err := g.commit(t, g.applied, g.appliedTerm, g.appliedTime, b); err != nil {
+		if err := g.commit(t, g.applied, g.appliedTerm, g.appliedTime, tx); err != nil {
 			return err
 		}
 		g.logSummary.Changed = g.applied
@@ -249,10 +251,10 @@ func (g *Group) LeaveTransactions(t *store.Table, commit bool) error {
 
 // fence applies a Fence. It shuts out older coordinators, and fills in the state that the new
 // coordinator needs for recovery.
-func (s *participant) fence(m *txn.Fence, answer *txn.Answer) {
+func (s *participant) fence(m *txn.Fence, reply *txn.Reply) {
 	s.raise(txn.ID{Epoch: m.Epoch})
-	if s.pending != nil {
-		answer.Participants = s.pending.locks.Participants
+	if s.prepared != nil {
+		reply.Participants = s.prepared.locks.Participants
 	}
-	answer.Shared = slices.Compact(slices.SortedFunc(maps.Values(s.shared), txn.ID.Compare))
+	reply.Shared = slices.Compact(slices.SortedFunc(maps.Values(s.shared), txn.ID.Compare))
 }

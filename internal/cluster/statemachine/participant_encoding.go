@@ -14,9 +14,9 @@ import (
 
 // These flags describe the prepared transaction in an encoded participant.
 const (
-	batchPending    = 1
-	batchAllKeys    = 2
-	batchAllWritten = 4
+	flagPrepared   = 1
+	flagAllKeys    = 2
+	flagAllWritten = 4
 )
 
 // append encodes the participant state. Numbers are uvarints, and lists and byte strings are
@@ -32,11 +32,11 @@ func (s *participant) append(dst []byte, logTime int64) []byte {
 	for _, other := range slices.Sorted(maps.Keys(s.shared)) {
 		dst = appendID(binary.AppendUvarint(dst, uint64(other)), s.shared[other])
 	}
-	if s.pending == nil {
+	if s.prepared == nil {
 		return append(dst, 0)
 	}
-	l := s.pending.locks
-	dst = append(dst, batchPending|flagIf(l.AllKeys, batchAllKeys)|flagIf(l.allWritten, batchAllWritten))
+	l := s.prepared.locks
+	dst = append(dst, flagPrepared|flagIf(l.AllKeys, flagAllKeys)|flagIf(l.allWritten, flagAllWritten))
 	dst = binary.AppendUvarint(appendID(dst, l.ID), uint64(len(l.Participants)))
 	for _, p := range l.Participants {
 		dst = binary.AppendUvarint(dst, uint64(p))
@@ -45,7 +45,7 @@ func (s *participant) append(dst []byte, logTime int64) []byte {
 	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
 		dst = append(command.AppendBytes(dst, []byte(key)), flagIf(l.keys[key], 1))
 	}
-	dst = command.AppendBytes(command.AppendBytes(dst, s.pending.writes), s.pending.replies)
+	dst = command.AppendBytes(command.AppendBytes(dst, s.prepared.writes), s.prepared.replies)
 	return binary.AppendVarint(dst, logTime)
 }
 
@@ -75,8 +75,8 @@ func (d *decoder) participant() (s participant, logTime int64) {
 	}
 	l := &Locks{
 		ID:         d.id(),
-		AllKeys:    flags&batchAllKeys != 0,
-		allWritten: flags&batchAllWritten != 0,
+		AllKeys:    flags&flagAllKeys != 0,
+		allWritten: flags&flagAllWritten != 0,
 		keys:       map[string]bool{},
 	}
 	for range d.Count(1) {
@@ -86,8 +86,8 @@ func (d *decoder) participant() (s participant, logTime int64) {
 		key := d.Bytes()
 		l.keys[string(key)] = d.Byte() == 1
 	}
-	s.pending = &pendingBatch{locks: l, writes: d.entry(), replies: d.entry()}
-	l.lockSessions(s.pending.replies)
+	s.prepared = &preparedTransaction{locks: l, writes: d.entry(), replies: d.entry()}
+	l.lockSessions(s.prepared.replies)
 	return s, d.Signed()
 }
 

@@ -25,7 +25,7 @@ var update = flag.Bool("update", false, "rewrite the expected output in testdata
 
 // Each file in testdata/participant applies a sequence of entries to partition 0. The README.md in
 // that directory explains the commands. Run with -update to regenerate the expected output.
-func TestParticipant_TracesAreTrue(t *testing.T) {
+func TestParticipant_MatchesTraces(t *testing.T) {
 	if *update {
 		if err := flag.Set("rewrite", "true"); err != nil {
 			t.Fatal(err)
@@ -213,14 +213,14 @@ func (p *participantTrace) apply(entry []byte) string {
 	err := leader.group.Apply(leader.table, index, 1, entry, resultFunc(func(r *command.Result) {
 		switch {
 		case isMessage:
-			text = describeAnswer(p.t, r.Bytes)
+			text = describeReply(p.t, r.Bytes)
 		case r.Status != 0:
 			text = r.Status.String()
 		case r.Kind == command.ResultReply:
 			text = fmt.Sprintf("%q", r.Bytes)
 		}
 	}))
-	if err != nil && !Refused(err) {
+	if err != nil && !IsRejected(err) {
 		p.t.Fatal(err)
 	}
 	if err != nil {
@@ -259,8 +259,8 @@ func (p *participantTrace) restart(r *tracedReplica) {
 	*r = tracedReplica{group, loaded}
 }
 
-func describeAnswer(t *testing.T, encoded []byte) string {
-	a, err := txn.DecodeAnswer(encoded)
+func describeReply(t *testing.T, encoded []byte) string {
+	a, err := txn.DecodeReply(encoded)
 	if err != nil {
 		t.Fatal(err)
 	}

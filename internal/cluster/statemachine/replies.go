@@ -97,7 +97,7 @@ func (r *replyBudget) nodeLimit(class sizeClass) int64 {
 
 // entryReplyLimit returns the maximum number of bytes that the ops in one entry may return in
 // total.
-func (r *replyBudget) batchLimit() int64 {
+func (r *replyBudget) entryReplyLimit() int64 {
 	const framing = 1 << 20
 	_, total := r.limits(largeReply)
 	return total + framing
@@ -120,7 +120,7 @@ func (o *outcome) size() int64 { return o.bytes() + resultBytes*int64(max(o.n-1,
 // dropResults discards the results of a write but keeps its outcome, so that a retry is still
 // recognized and receives UnknownOutcome.
 func (o *outcome) dropResults() {
-	o.one = result{cut: true}
+	o.one = result{discarded: true}
 	o.n = 1
 	o.extra = nil
 }
@@ -225,7 +225,7 @@ func (s *Sessions) replyStatus(id command.Session, count int, bytes int64) wire.
 	switch {
 	case bytes == 0:
 		return wire.OK
-	case count > 1 && bytes > s.batchLimit():
+	case count > 1 && bytes > s.entryReplyLimit():
 		return wire.TooLarge
 	case !s.canStore(s.last, id, bytes+resultBytes*int64(count-1)):
 		return wire.Busy

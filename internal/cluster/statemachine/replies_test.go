@@ -144,7 +144,7 @@ var dataWrites = [][2]string{
 	{"XADD k 1-1 f JOB;XGROUP CREATE k g 0;XREADGROUP GROUP g c STREAMS k >", "XAUTOCLAIM k g d 0 0"},
 }
 
-func TestSessions_StoreALargeReplyOrRefuseItsWrite(t *testing.T) {
+func TestSessions_StoreALargeReplyOrRejectItsWrite(t *testing.T) {
 	job := strings.Repeat("j", 20_000)
 	for _, c := range dataWrites {
 		t.Run(c[1], func(t *testing.T) {
@@ -164,7 +164,7 @@ func TestSessions_StoreALargeReplyOrRefuseItsWrite(t *testing.T) {
 	}
 }
 
-func TestSessions_AFullSessionStallsNoOtherSession(t *testing.T) {
+func TestSessions_FullSessionDoesNotStallOthers(t *testing.T) {
 	r := newReplyGroup(t)
 	r.want("first reply", r.pop(1, 2, 0, 5*mebibyte), wire.OK)
 	r.want("large reply in the full session", r.pop(1, 3, 0, 5000), wire.Busy)
@@ -181,7 +181,7 @@ func TestSessions_AFullSessionStallsNoOtherSession(t *testing.T) {
 	}
 }
 
-func TestSessions_DeadClientsLoseTheirRoomButNotDuringAnElection(t *testing.T) {
+func TestSessions_EvictRepliesOfDeadClientsExceptAfterAnElection(t *testing.T) {
 	r := newReplyGroup(t)
 	for client := range byte(3) {
 		r.want("client that never acknowledges", r.pop(client, 1, 0, 2*mebibyte), wire.OK)
@@ -201,7 +201,7 @@ func TestSessions_DeadClientsLoseTheirRoomButNotDuringAnElection(t *testing.T) {
 	r.want("retry of a write whose reply was evicted", status, wire.UnknownOutcome)
 }
 
-func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
+func TestSessions_SmallRepliesHaveASeparateBudget(t *testing.T) {
 	s := NewSessions()
 	value := command.Result{Bytes: make([]byte, command.SmallReplyBytes)}
 	for client := range byte(3) {
@@ -225,7 +225,7 @@ func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
 	}
 }
 
-func TestSessions_RefuseABatchWhoseRepliesExceedTheLimit(t *testing.T) {
+func TestSessions_RejectAnEntryWhoseRepliesExceedTheLimit(t *testing.T) {
 	r := newReplyGroup(t)
 	r.do(nil, "SET k "+strings.Repeat("j", mebibyte))
 	id := writeOf(1, 1, 0)
@@ -252,7 +252,7 @@ func TestSessions_BothHalvesOfASplitKeepLargeReplies(t *testing.T) {
 	}
 }
 
-func TestGroup_AnIdleOneFreesTheLargeRepliesOfExpiredSessions(t *testing.T) {
+func TestGroup_IdleGroupFreesLargeRepliesOfExpiredSessions(t *testing.T) {
 	r := newReplyGroup(t)
 	r.pop(1, 1, 0, 50_000)
 	for range 12 {
@@ -267,7 +267,7 @@ func TestGroup_AnIdleOneFreesTheLargeRepliesOfExpiredSessions(t *testing.T) {
 	}
 }
 
-func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
+func TestSessions_RespectTheNodeBudget(t *testing.T) {
 	r := newReplyGroup(t)
 	r.buffer = command.ReplyBudget{Large: 8000}
 	r.want("reply that overshoots the node's budget", r.pop(1, 1, 0, mebibyte), wire.OK)
@@ -293,7 +293,7 @@ func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	r.want("tiny reply without a budget", r.pop(3, 1, 0, 10), wire.OK)
 }
 
-func TestSessions_IdleOnesAreDroppedIfTheNodeHasNoRoom(t *testing.T) {
+func TestSessions_IdleSessionsAreEvictedUnderMemoryPressure(t *testing.T) {
 	r := newReplyGroup(t)
 	for client := range byte(100) {
 		r.do(new(writeOf(client, 1, 0)), "INCR n")
@@ -313,7 +313,7 @@ func TestSessions_IdleOnesAreDroppedIfTheNodeHasNoRoom(t *testing.T) {
 	r.want("retry in an evicted session", status, wire.SessionExpired)
 }
 
-func TestWatches_DoNotGrowIfTheNodeHasNoRoom(t *testing.T) {
+func TestWatches_DoNotGrowUnderMemoryPressure(t *testing.T) {
 	r := newReplyGroup(t)
 	r.apply(begin("k", false, r.now+60_000), func(int, *command.Result) {})
 	write := func() (bytes int64, next wire.WatchPosition) {

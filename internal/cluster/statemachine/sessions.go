@@ -75,12 +75,12 @@ type extra struct {
 
 // result is a command.Result without its value.
 type result struct {
-	version  uint64
-	int      int64
-	expireAt int64
-	status   wire.Status
-	kind     command.ResultKind
-	cut      bool // set if the value has been discarded
+	version   uint64
+	int       int64
+	expireAt  int64
+	status    wire.Status
+	kind      command.ResultKind
+	discarded bool // set if the value has been discarded
 }
 
 const (
@@ -113,13 +113,13 @@ func (s *Sessions) begin(
 	s.purge(timestamp)
 	created := id.CreatedAt()
 	if !isValid(created, timestamp) || id.Seq == 0 {
-		answerExpired(sink, count)
+		replyExpired(sink, count)
 		return nil, false
 	}
 	ses := s.find(id.ID)
 	if ses == nil {
 		if created <= s.lowWatermark {
-			answerExpired(sink, count)
+			replyExpired(sink, count)
 			return nil, false
 		}
 		ses = s.create(id.ID, created)
@@ -133,16 +133,16 @@ func (s *Sessions) begin(
 		ses.outcomes[at].replay(sink, count)
 		return nil, false
 	case id.Seq <= ses.acked:
-		answerExpired(sink, count)
+		replyExpired(sink, count)
 		return nil, false
 	case orphan:
-		answerAll(sink, count, command.Result{Status: wire.Busy, Kind: command.ResultRefused, Orphan: true})
+		replyToAll(sink, count, command.Result{Status: wire.Busy, Kind: command.ResultRejected, Orphan: true})
 		return nil, false
 	}
 	if s.atOutcomeLimit(ses) {
 		s.acknowledge(ses, ses.outcomes[ses.head].seq)
 		if at, _ = ses.search(id.Seq); id.Seq <= ses.acked {
-			answerExpired(sink, count)
+			replyExpired(sink, count)
 			return nil, false
 		}
 	}
@@ -208,7 +208,7 @@ func (ses *session) mayFollow(seq uint64) bool {
 		return false
 	}
 	kept, value := ses.outcomes[at].get(0)
-	return !kept.cut && command.MayBeFollowed(&command.Result{Status: kept.status, Bytes: value})
+	return !kept.discarded && command.MayBeFollowed(&command.Result{Status: kept.status, Bytes: value})
 }
 
 // insert adds an empty outcome for seq at a position returned by search.
@@ -247,17 +247,17 @@ func (s *Sessions) end() {
 // rejectCurrent rejects all count ops of the write that begin started. Busy is temporary, so the
 // outcome is removed to let the client retry. Any other status is final and is stored, so that a
 // delayed attempt cannot execute the write after all.
-func (s *Sessions) refuseBegun(id command.Session, count int, status wire.Status) {
+func (s *Sessions) rejectCurrent(id command.Session, count int, status wire.Status) {
 	if status == wire.Busy {
 		at, _ := s.last.search(id.Seq)
 		s.last.outcomes = slices.Delete(s.last.outcomes, at, at+1)
 		s.outcomes--
 	} else {
-		s.recording.one = result{status: status, kind: command.ResultRefused}
+		s.recording.one = result{status: status, kind: command.ResultRejected}
 		s.recording.n = 1
 		s.recording.extra = nil
 	}
-	answerAll(s.sink, count, command.Result{Status: status, Kind: command.ResultRefused})
+	replyToAll(s.sink, count, command.Result{Status: status, Kind: command.ResultRejected})
 	s.recording = nil
 	s.sink = nil
 }
@@ -407,14 +407,14 @@ func (o *outcome) replay(sink command.Sink, count int) {
 	if sink == nil {
 		return
 	}
-	if o.one.kind == command.ResultRefused {
-		answerAll(sink, count, command.Result{Status: o.one.status, Kind: o.one.kind})
+	if o.one.kind == command.ResultRejected {
+		replyToAll(sink, count, command.Result{Status: o.one.status, Kind: o.one.kind})
 		return
 	}
 	// Either dropResults has discarded the results, or the first attempt had a different number of
 	// ops.
 	if o.n != count {
-		answerAll(sink, count, command.Result{Status: wire.UnknownOutcome})
+		replyToAll(sink, count, command.Result{Status: wire.UnknownOutcome})
 		return
 	}
 	for i := range o.n {
@@ -427,7 +427,7 @@ func (o *outcome) replay(sink command.Sink, count int) {
 			Version:  kept.version,
 			ExpireAt: kept.expireAt,
 		}
-		if kept.cut {
+		if kept.discarded {
 			r = command.Result{Status: wire.UnknownOutcome} // executed, but the value is no longer stored
 		}
 		sink.Result(i, &r)
@@ -435,12 +435,12 @@ func (o *outcome) replay(sink command.Sink, count int) {
 }
 
 // replyExpired reports SessionExpired for every op in an entry.
-func answerExpired(sink command.Sink, count int) {
-	answerAll(sink, count, command.Result{Status: wire.SessionExpired})
+func replyExpired(sink command.Sink, count int) {
+	replyToAll(sink, count, command.Result{Status: wire.SessionExpired})
 }
 
 // replyToAll reports the same result for every op in an entry. sink may be nil.
-func answerAll(sink command.Sink, count int, r command.Result) {
+func replyToAll(sink command.Sink, count int, r command.Result) {
 	if sink == nil {
 		return
 	}

@@ -110,7 +110,7 @@ func (k *EntryPacker) combine(members []raftgroup.Proposal) raftgroup.Proposal {
 	if len(members) == 1 {
 		return members[0]
 	}
-	w := &sharedWaiter{refusal: k.c.Refusal, members: make([]sharingWaiter, len(members))}
+	w := &sharedWaiter{clientError: k.c.ClientError, members: make([]memberWaiter, len(members))}
 	size := 0
 	for _, p := range members {
 		size += memberOverhead + len(p.Entry)
@@ -125,14 +125,14 @@ func (k *EntryPacker) combine(members []raftgroup.Proposal) raftgroup.Proposal {
 
 // sharedWaiter forwards the outcome of a shared entry to the waiters of its members.
 type sharedWaiter struct {
-	refusal func(reason error) error
-	members []sharingWaiter
-	current int // index of the member being applied
+	clientError func(reason error) error
+	members     []memberWaiter
+	current     int // index of the member being applied
 }
 
-type sharingWaiter struct {
+type memberWaiter struct {
 	WriteWaiter
-	refusal error // why the member was rejected, or nil; see IsRejected
+	rejection error // why the member was rejected, or nil; see IsRejected
 }
 
 // Result implements WriteWaiter.
@@ -141,8 +141,8 @@ func (w *sharedWaiter) Result(i int, r *command.Result) { w.members[w.current].R
 // Done implements WriteWaiter.
 func (w *sharedWaiter) Done() {
 	for _, member := range w.members {
-		if member.refusal != nil {
-			member.Failed(w.refusal(member.refusal))
+		if member.rejection != nil {
+			member.Failed(w.clientError(member.rejection))
 		} else {
 			member.Done()
 		}
@@ -174,11 +174,11 @@ func (g *Group) applyMembers(
 	g.saveWatched(t, entry)
 	for member := range command.Members(entry) {
 		err := g.applyWrite(t, index, term, member, sink)
-		if err != nil && !Refused(err) {
+		if err != nil && !IsRejected(err) {
 			return err
 		}
 		if w != nil {
-			w.members[w.current].refusal = err
+			w.members[w.current].rejection = err
 			w.current++
 		}
 	}

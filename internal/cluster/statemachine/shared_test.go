@@ -102,7 +102,7 @@ func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 	}
 }
 
-func TestSharedEntry_HasFewMembersThatMayBeSlow(t *testing.T) {
+func TestSharedEntry_LimitsSlowMembers(t *testing.T) {
 	g := newSharing(t)
 	for i := range maxSlowMembers + 2 {
 		entry := command.AppendLimits(g.entry(fmt.Sprint("incr:k", i)), command.Limits{Work: 1000})
@@ -119,7 +119,7 @@ func outcomeText(w *streamed) string {
 	case w.err != nil && !w.done && len(w.results) == 0:
 		return w.err.Error()
 	case w.err != nil || !w.done || len(w.results) != 1:
-		return fmt.Sprintf("%+v", w.told)
+		return fmt.Sprintf("%+v", w.fakeWaiter)
 	case w.results[0].Status != wire.OK:
 		return w.results[0].Status.String()
 	}
@@ -147,9 +147,9 @@ func TestSharedEntry_AllMembersLearnThatTheOutcomeIsUnknown(t *testing.T) {
 	g := newSharing(t)
 	waiters := g.queue("incr:a", "incr:b")
 	g.work()
-	g.hear(newMessage(raftpb.MsgHeartbeat, 2, g.status().Term+1))
+	g.receive(newMessage(raftpb.MsgHeartbeat, 2, g.status().Term+1))
 	g.work()
-	g.pass(2000)
+	g.runTicks(2000)
 	for i, w := range waiters {
 		if !errors.Is(w.err, raftgroup.ErrUnknown) {
 			t.Errorf("outcome of write %d = %s, want ErrUnknown", i, outcomeText(w))
@@ -222,7 +222,7 @@ func TestSharedEntry_WithAnInvalidMemberChangesNothing(t *testing.T) {
 	} {
 		data := table(t)
 		g := NewGroup(types.Table(), 1, State{})
-		if err := g.Apply(data, 1, 1, entry, nil); err == nil || Refused(err) || data.Len() != 0 || g.State().Index != 0 {
+		if err := g.Apply(data, 1, 1, entry, nil); err == nil || IsRejected(err) || data.Len() != 0 || g.State().Index != 0 {
 			t.Errorf("%s: Apply returned %v and left %d keys, want a fatal error and no change",
 				name, err, data.Len())
 		}

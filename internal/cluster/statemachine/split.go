@@ -64,7 +64,7 @@ func (g *Group) split(s command.Split) error {
 		sessions:    g.sessions,
 		watches:     g.watches,
 		movedSlots:  movedSlots{end: g.movedSlots.end},
-		logSummary:  changelog.Page{Changed: g.Changed(), Lineage: g.Lineage()},
+		logSummary:  changelog.Page{Changed: g.Changed(), Timelines: g.Timelines()},
 		participant: participant{high: g.participant.high},
 	}
 	fork, err := RestoreGroup(g.applier.Commands(), uint32(s.Into)+1, g.State(), state.append(nil))
@@ -94,7 +94,7 @@ func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*G
 		conf:       g.conf,
 		sessions:   g.sessions,
 		movedSlots: movedSlots{end: (lastSlot + 1) % ring.Slots, splits: splits},
-		logSummary: changelog.Page{Changed: g.Changed(), Lineage: g.Lineage()},
+		logSummary: changelog.Page{Changed: g.Changed(), Timelines: g.Timelines()},
 	}
 	for _, s := range splits {
 		at.Index++

@@ -13,21 +13,21 @@ import (
 )
 
 // groupWithTable is a test fixture that pairs a group with its table.
-type divided struct {
+type groupWithTable struct {
 	t *testing.T
 	*Group
 	table *store.Table
 	index uint64
 }
 
-func newDivided(t *testing.T) *divided {
-	d := &divided{t, NewGroup(types.Table(), 1, State{}), store.New(store.Options{}), 0}
+func newGroupWithTable(t *testing.T) *groupWithTable {
+	d := &groupWithTable{t, NewGroup(types.Table(), 1, State{}), store.New(store.Options{}), 0}
 	t.Cleanup(d.table.Close)
 	d.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}, raftgroup.Replica{ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Voter}))
 	return d
 }
 
-func (d *divided) apply(entry []byte, sink command.Sink) error {
+func (d *groupWithTable) apply(entry []byte, sink command.Sink) error {
 	d.index++
 	command.SetTimestamp(entry, 1_000_000+int64(d.index))
 	return d.Apply(d.table, d.index, 3, entry, sink)
@@ -45,8 +45,8 @@ func split(at uint16, into int) []byte {
 // hash tag.
 var low, high = ring.Slot([]byte("low")), ring.Slot([]byte("high"))
 
-func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
-	d := newDivided(t)
+func TestSplit_GroupRejectsMovedSlots(t *testing.T) {
+	d := newGroupWithTable(t)
 	at := max(low, high)
 	kept := "low"
 	gone := "high"
@@ -78,11 +78,11 @@ func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 		"all":          {command.AppendClock(command.Begin(nil)), nil},
 		"SWAPDB, which would miss the moved keys": {command.AppendSwap(command.Begin(nil), 0, 1), ErrMoved},
 	} {
-		told := false
-		err := d.apply(c.entry, command.SinkFunc(func(int, *command.Result) { told = true }))
-		if err != c.want || told != (err == nil) || d.State().Index != d.index {
+		gotResult := false
+		err := d.apply(c.entry, command.SinkFunc(func(int, *command.Result) { gotResult = true }))
+		if err != c.want || gotResult != (err == nil) || d.State().Index != d.index {
 			t.Errorf("%s: Apply returned %v (produced a result: %v), want %v and a result only on success",
-				name, err, told, c.want)
+				name, err, gotResult, c.want)
 		}
 	}
 	if err := fork.Apply(d.table, fork.State().Index+1, 4, put(gone), nil); err != nil {
@@ -98,8 +98,8 @@ func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 	}
 }
 
-func TestSplit_NewGroupRefusesWhatItsParentHadGivenAwayBefore(t *testing.T) {
-	d := newDivided(t)
+func TestSplit_NewGroupRejectsSlotsMovedByEarlierSplits(t *testing.T) {
+	d := newGroupWithTable(t)
 	end := max(low, high)
 	for i, at := range []uint16{end, end / 2} {
 		if err := d.apply(split(at, 5+i), nil); err != nil {
@@ -115,7 +115,7 @@ func TestSplit_NewGroupRefusesWhatItsParentHadGivenAwayBefore(t *testing.T) {
 	}
 }
 
-func TestSplit_ThatIsImpossibleHasNoEffect(t *testing.T) {
+func TestSplit_InvalidSplitHasNoEffect(t *testing.T) {
 	for name, c := range map[string]struct {
 		members []raftgroup.Replica
 		split   command.Split
@@ -125,7 +125,7 @@ func TestSplit_ThatIsImpossibleHasNoEffect(t *testing.T) {
 		"partition already exists": {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 100, Into: 5}},
 		"all slots would move":     {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 0, Into: 9}},
 	} {
-		d := newDivided(t)
+		d := newGroupWithTable(t)
 		if err := d.apply(split(9000, 5), nil); err != nil || d.Fork() == nil {
 			t.Fatal(err)
 		}
@@ -137,8 +137,8 @@ func TestSplit_ThatIsImpossibleHasNoEffect(t *testing.T) {
 	}
 }
 
-func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) {
-	d := newDivided(t)
+func TestSplit_NewGroupDeduplicatesRetries(t *testing.T) {
+	d := newGroupWithTable(t)
 	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: 1}
 	entry := func() []byte {
 		return command.AppendIncr(command.BeginSession(nil, id), []byte("high"), 1, 0)
@@ -161,8 +161,8 @@ func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) 
 	}
 }
 
-func TestSplit_WatchOfAPrefixGoesOnInBothPartitions(t *testing.T) {
-	d := newDivided(t)
+func TestSplit_PrefixWatchContinuesInBothPartitions(t *testing.T) {
+	d := newGroupWithTable(t)
 	entry := split(max(low, high), 5)
 	watch := command.AppendWatch(command.Begin(nil), command.Watch{Prefix: true, Until: 1 << 50})
 	for _, e := range [][]byte{watch, put("high"), entry} {

@@ -14,11 +14,11 @@ import (
 // newLogSummary returns the summary for a group whose entries up to and including index are
 // unknown.
 func newLogSummary(index uint64) changelog.Page {
-	return changelog.Page{Changed: index, Lineage: changelog.Lineage{{Timeline: changelog.FirstTimeline}}}
+	return changelog.Page{Changed: index, Timelines: changelog.TimelineHistory{{Timeline: changelog.FirstTimeline}}}
 }
 
 // Timelines returns the timeline history of the applied entries.
-func (g *Group) Lineage() changelog.Lineage { return g.logSummary.Lineage }
+func (g *Group) Timelines() changelog.TimelineHistory { return g.logSummary.Timelines }
 
 // Changed returns the index of the last entry that changed any data.
 func (g *Group) Changed() uint64 { return g.logSummary.Changed }
@@ -29,7 +29,7 @@ func (g *Group) SplitRecords() []changelog.Record { return g.logSummary.Records 
 
 // branch starts a new timeline at index from.
 func (g *Group) branch(timeline changelog.Timeline, from uint64) {
-	g.logSummary.Lineage = g.logSummary.Lineage.With(changelog.Branch{Timeline: timeline, From: from})
+	g.logSummary.Timelines = g.logSummary.Timelines.With(changelog.Branch{Timeline: timeline, From: from})
 }
 
 // branchForTerm starts a timeline for the first entry of a term. Raft appends that entry itself,
@@ -37,6 +37,6 @@ func (g *Group) branch(timeline changelog.Timeline, from uint64) {
 // to the previous timeline, because a diverged copy of the log may contain a write at the same
 // index. Since the entry is empty, a timeline ID derived from the preceding log is sufficient.
 func (g *Group) branchForTerm(index, term uint64) {
-	derived := crc32.ChecksumIEEE(varint.Append(nil, uint64(g.Lineage().Newest()), index, term))
+	derived := crc32.ChecksumIEEE(varint.Append(nil, uint64(g.Timelines().Newest()), index, term))
 	g.branch(max(changelog.Timeline(derived), changelog.FirstTimeline+1), index)
 }

@@ -24,7 +24,7 @@ type EarlyWaiter interface {
 
 // AckEarly implements raftgroup.Proposal.Early for an unconditional put, whose result is known
 // before it is applied. w must be an EarlyWaiter.
-func AnswerEarly(w raftgroup.Waiter, index uint64) {
+func AckEarly(w raftgroup.Waiter, index uint64) {
 	early := w.(EarlyWaiter)
 	early.AckedByLeader()
 	early.Result(0, &command.Result{Status: wire.OK, Version: index})

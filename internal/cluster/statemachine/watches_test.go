@@ -62,7 +62,7 @@ func begin(key string, prefix bool, until int64) []byte {
 // All replicas must record the same changes, regardless of how often they sweep expired keys and of
 // whether they were restored from a snapshot. Replaying those changes into a map must reproduce the
 // contents of the table.
-func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
+func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var replicas [3]*watcher
 		for i := range replicas {
@@ -218,7 +218,7 @@ func describe(kind uint8, value []byte) string {
 
 // The memory for changes is bounded, and a client that reads too slowly must receive an error
 // rather than silently miss changes.
-func TestWatches_ForgetTheOldestChanges(t *testing.T) {
+func TestWatches_DiscardTheOldestChanges(t *testing.T) {
 	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
 	w.apply(t, 1, begin("k", false, 1))
 	value := make([]byte, 100<<10)
@@ -247,7 +247,7 @@ func TestWatches_ForgetTheOldestChanges(t *testing.T) {
 	}
 }
 
-func TestWatch_Ends(t *testing.T) {
+func TestWatch_Expires(t *testing.T) {
 	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
 	put := func(index uint64, at int64) {
 		e := command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{})

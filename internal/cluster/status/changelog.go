@@ -10,8 +10,8 @@ import (
 // ChangeLogReach describes how far back in time an undo can restore data.
 func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 	switch {
-	case len(h.Lacking) > 0:
-		return "undo is missing the change log of " + partitionList(h.Lacking)
+	case len(h.WithoutBase) > 0:
+		return "undo is missing the change log of " + partitionList(h.WithoutBase)
 	case h.SinceMs == 0:
 		return "undo reaches back to the beginning"
 	}

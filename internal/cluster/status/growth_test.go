@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestJudge_WarnsOfEachZoneThatTheClusterCouldNotLose(t *testing.T) {
+func TestJudge_WarnsWhenLosingAZoneWouldLoseAMajority(t *testing.T) {
 	for _, tc := range []struct {
 		// zones holds the zone of each node. The first three nodes hold the partition's replicas,
 		// and the last three vote in the meta group.
@@ -34,7 +34,7 @@ func TestJudge_WarnsOfEachZoneThatTheClusterCouldNotLose(t *testing.T) {
 				st.Meta.Voters = append(st.Meta.Voters, id)
 			}
 		}
-		got := slices.DeleteFunc(Judge(st).Notes, func(note string) bool { return !strings.HasPrefix(note, "the loss") })
+		got := slices.DeleteFunc(Evaluate(st).Notes, func(note string) bool { return !strings.HasPrefix(note, "the loss") })
 		if !slices.Equal(got, tc.want) {
 			t.Errorf("zones %q: warnings = %q, want %q", tc.zones, got, tc.want)
 		}

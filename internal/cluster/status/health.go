@@ -40,7 +40,7 @@ type Health struct {
 	Indexing bool
 	Reasons  []Reason
 	// RejectsWrites is set if Problems includes a node that is rejecting writes.
-	RefusesWrites bool
+	RejectsWrites bool
 	// Problems lists the nodes that are rejecting writes and the recovery features (undo, archive
 	// and standby) that are unusable. They do not affect the verdict, because a rolling restart
 	// must not have to wait for free memory or for an object store.
@@ -54,7 +54,7 @@ type Reason struct {
 	Text    string
 }
 
-func (h *Health) because(v Verdict, format string, args ...any) {
+func (h *Health) addReason(v Verdict, format string, args ...any) {
 	h.Verdict = max(h.Verdict, v)
 	h.Reasons = append(h.Reasons, Reason{v, fmt.Sprintf(format, args...)})
 }
@@ -63,7 +63,7 @@ func (h *Health) because(v Verdict, format string, args ...any) {
 // unqualified "healthy" promises that if any one node is lost, no acknowledged write is lost and
 // the remaining nodes keep serving.
 func (h *Health) Caveat() string {
-	if h.Verdict == Healthy && h.RefusesWrites {
+	if h.Verdict == Healthy && h.RejectsWrites {
 		return ", but rejects writes"
 	}
 	if h.Verdict == Healthy && h.Fragile {
@@ -91,31 +91,31 @@ func (h *Health) note(format string, args ...any) {
 }
 
 // Evaluate determines the health of a cluster from its status.
-func Judge(st *wire.ClusterStatus) Health {
+func Evaluate(st *wire.ClusterStatus) Health {
 	var h Health
 	v := New(st)
 	h.Fragile = min(st.Replicas, v.Members()) < safeVoters
 	if st.Forming > 0 {
-		h.because(Unavailable, "%s", wire.FormingText(st.Forming))
+		h.addReason(Unavailable, "%s", wire.FormingText(st.Forming))
 	}
-	h.judgeHistories(v)
-	h.judgePowerCuts(v)
-	h.judgePartitions(v)
-	h.judgeLinks(v)
-	h.judgeVerification(v)
-	h.judgeNodes(v)
-	h.judgeTransactions(v)
+	h.checkHistories(v)
+	h.checkPowerLoss(v)
+	h.checkPartitions(v)
+	h.checkLinks(v)
+	h.checkVerification(v)
+	h.checkNodes(v)
+	h.checkTransactions(v)
 	if st.Meta.Leader == "" && h.Verdict == Unavailable {
-		h.because(Degraded, "the meta group has no leader: members and settings cannot change")
+		h.addReason(Degraded, "the meta group has no leader: members and settings cannot change")
 	} else if st.Meta.Leader == "" {
-		h.because(Degraded,
+		h.addReason(Degraded,
 			"the meta group has no leader: reads and writes work, but members and settings cannot change")
 	}
-	if h.Verdict == Healthy && v.lacksVoters(st.Meta.Voters, safeVoters) {
-		h.because(Degraded, "the meta group has fewer live voters than wanted")
+	if h.Verdict == Healthy && v.hasTooFewVoters(st.Meta.Voters, safeVoters) {
+		h.addReason(Degraded, "the meta group has fewer live voters than wanted")
 	}
-	h.judgeWrites(st)
-	h.judgeSafetyNets(st)
+	h.checkWrites(st)
+	h.checkRecoveryFeatures(st)
 	h.notePlacement(v)
 	h.noteSplits(v)
 	h.noteZones(v)
@@ -128,37 +128,37 @@ func (h *Health) Passes() bool { return h.Verdict == Healthy && len(h.Problems) 
 
 // EvaluateInMemory determines the health of an in-memory node, which has no ClusterStatus. causes
 // lists the reasons why the node is rejecting writes, as reported in its stats.Facts.
-func JudgeInMemory(causes map[string]string) (h Health) {
-	h.addRefusals("the node", causes)
+func EvaluateInMemory(causes map[string]string) (h Health) {
+	h.addWriteRejections("the node", causes)
 	return h
 }
 
 // checkWrites reports the nodes that are rejecting writes. It omits any cause that another part of
 // the report explains better.
-func (h *Health) judgeWrites(st *wire.ClusterStatus) {
-	isFull := func(n wire.NodeStatus) bool { return n.RefusesWrites[wire.CauseMemory] != "" }
+func (h *Health) checkWrites(st *wire.ClusterStatus) {
+	isFull := func(n wire.NodeStatus) bool { return n.RejectsWrites[wire.CauseMemory] != "" }
 	namesFullNode := slices.ContainsFunc(st.Nodes, isFull)
 	for _, n := range st.Nodes {
-		causes := maps.Clone(n.RefusesWrites)
+		causes := maps.Clone(n.RejectsWrites)
 		if namesFullNode {
 			delete(causes, wire.CausePeerMemory)
 		}
 		if h.Verdict != Healthy {
 			delete(causes, wire.CauseQuorum)
 		}
-		h.addRefusals("node "+n.Name, causes)
+		h.addWriteRejections("node "+n.Name, causes)
 	}
 }
 
-func (h *Health) addRefusals(node string, causes map[string]string) {
+func (h *Health) addWriteRejections(node string, causes map[string]string) {
 	for _, cause := range slices.Sorted(maps.Keys(causes)) {
-		h.RefusesWrites = true
+		h.RejectsWrites = true
 		h.Problems = append(h.Problems, node+" rejects writes because "+causes[cause])
 	}
 }
 
 // checkRecoveryFeatures reports problems that make undo, the archive or the standby unusable.
-func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
+func (h *Health) checkRecoveryFeatures(st *wire.ClusterStatus) {
 	add := func(net, problem string) {
 		if problem != "" {
 			h.Problems = append(h.Problems, net+" cannot be used: "+problem)
@@ -178,7 +178,7 @@ func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 
 // checkPartitions groups the partitions by their most serious problem, and adds one reason for each
 // problem.
-func (h *Health) judgePartitions(v *View) {
+func (h *Health) checkPartitions(v *View) {
 	var leaderless, minority, belowMinimum, fewer, behind []int
 	for _, p := range v.Status.Partitions {
 		c := v.replicas(&p)
@@ -189,36 +189,36 @@ func (h *Health) judgePartitions(v *View) {
 			leaderless = append(leaderless, p.Number)
 		case c.voters < v.Status.MinReplicas && v.Status.Forming == 0:
 			belowMinimum = append(belowMinimum, p.Number)
-		case c.live < c.wanted, len(p.Voters) > 0 && v.lacksVoters(p.Voters, v.Status.Replicas):
+		case c.live < c.wanted, len(p.Voters) > 0 && v.hasTooFewVoters(p.Voters, v.Status.Replicas):
 			fewer = append(fewer, p.Number)
 		case c.current < c.live:
 			behind = append(behind, p.Number)
 		}
 	}
-	h.becauseOf(minority, Unavailable, "without a majority of replicas")
+	h.addPartitionReason(minority, Unavailable, "without a majority of replicas")
 	if len(minority) > 0 {
 		h.note("start the missing nodes, or see 'vega-server recover --help' if their data is permanently lost")
 	}
-	h.becauseOf(leaderless, Unavailable, "without a leader")
-	h.becauseOf(belowMinimum, Unavailable, "rejecting writes with fewer voters than min-replicas")
-	h.becauseOf(fewer, Degraded, "with fewer live replicas than wanted")
-	h.becauseOf(behind, Degraded, "with a replica that is catching up")
+	h.addPartitionReason(leaderless, Unavailable, "without a leader")
+	h.addPartitionReason(belowMinimum, Unavailable, "rejecting writes with fewer voters than min-replicas")
+	h.addPartitionReason(fewer, Degraded, "with fewer live replicas than wanted")
+	h.addPartitionReason(behind, Degraded, "with a replica that is catching up")
 }
 
 // addPartitionReason adds a reason stating that the given partitions have a problem. It does
 // nothing if the list is empty.
-func (h *Health) becauseOf(partitions []int, v Verdict, problem string) {
+func (h *Health) addPartitionReason(partitions []int, v Verdict, problem string) {
 	switch len(partitions) {
 	case 0:
 	case 1: // a bare number would read as a count
-		h.because(v, "1 partition %s: number %d", problem, partitions[0])
+		h.addReason(v, "1 partition %s: number %d", problem, partitions[0])
 	default:
-		h.because(v, "%s %s: %s", CountOf(len(partitions), "partition"), problem, Ranges(partitions))
+		h.addReason(v, "%s %s: %s", CountOf(len(partitions), "partition"), problem, Ranges(partitions))
 	}
 }
 
 // checkLinks reports each broken link between two nodes once, even if both ends have detected it.
-func (h *Health) judgeLinks(v *View) {
+func (h *Health) checkLinks(v *View) {
 	var links []string
 	for _, n := range v.Status.Nodes {
 		for _, id := range n.Unreachable {
@@ -228,14 +228,14 @@ func (h *Health) judgeLinks(v *View) {
 	}
 	slices.Sort(links)
 	for _, link := range slices.Compact(links) {
-		h.because(Degraded, "the link between %s is broken: both nodes are running, but cannot "+
+		h.addReason(Degraded, "the link between %s is broken: both nodes are running, but cannot "+
 			"reach each other", link)
 	}
 }
 
 // checkNodes reports the problems of individual nodes, and any differences in their versions or
 // settings.
-func (h *Health) judgeNodes(v *View) {
+func (h *Health) checkNodes(v *View) {
 	newest := 0 // the highest cluster version that any node is waiting for
 	for _, n := range v.Status.Nodes {
 		switch n.State {
@@ -245,28 +245,28 @@ func (h *Health) judgeNodes(v *View) {
 			// The node may only appear to be down because its link to the reporting node is broken.
 			// checkLinks reports that case.
 			if self := v.Node(v.Status.Node); self == nil || !slices.Contains(self.Unreachable, n.ID) {
-				h.because(Degraded, "node %s is down", n.Name)
+				h.addReason(Degraded, "node %s is down", n.Name)
 			}
 		case wire.NodeDraining:
-			h.noteEmptying(&n)
+			h.noteDraining(&n)
 		case wire.NodeJoining:
 			h.note("node %s is joining", n.Name)
 		}
 		h.noteLoading(&n)
 		newest = max(newest, n.NewerProtocol)
-		if len(n.Damaged) > 0 {
-			h.because(Degraded, "node %s has corrupt replicas, which the other nodes will replace: %s",
-				n.Name, partitionList(n.Damaged))
+		if len(n.Corrupt) > 0 {
+			h.addReason(Degraded, "node %s has corrupt replicas, which the other nodes will replace: %s",
+				n.Name, partitionList(n.Corrupt))
 		}
 		if n.OutOfMemory {
-			h.because(Degraded, "node %s has stopped replicating because the data does not fit in its "+
+			h.addReason(Degraded, "node %s has stopped replicating because the data does not fit in its "+
 				"memory: raise its memory-limit or delete data", n.Name)
 		}
 		if n.DiskFails {
-			h.because(Degraded, "the disk of node %s is full or is not responding", n.Name)
+			h.addReason(Degraded, "the disk of node %s is full or is not responding", n.Name)
 		}
 		if n.UsersProblem != "" {
-			h.because(Degraded, "node %s has an error: %s", n.Name, n.UsersProblem)
+			h.addReason(Degraded, "node %s has an error: %s", n.Name, n.UsersProblem)
 		}
 		if index := v.AwaitedIndex(&n, n.Starting); index != "" {
 			h.Indexing = true
@@ -312,7 +312,7 @@ func (h *Health) noteLoading(n *wire.NodeStatus) {
 
 // noteDraining adds a note about how many replicas remain on a node that is being drained or
 // removed.
-func (h *Health) noteEmptying(n *wire.NodeStatus) {
+func (h *Health) noteDraining(n *wire.NodeStatus) {
 	switch {
 	case n.Leaving:
 		h.note("node %s is being removed: %s left", n.Name, CountOf(n.Replicas, "replica"))

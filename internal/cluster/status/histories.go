@@ -9,10 +9,10 @@ import (
 // checkHistories reports nodes that were rolled back to an old copy of their data, and replicas
 // that have halted. These reasons are listed first because the usual remedy for other problems,
 // deleting a data directory, could lose acknowledged writes here.
-func (h *Health) judgeHistories(v *View) {
+func (h *Health) checkHistories(v *View) {
 	var setBack []string
 	for _, n := range v.Status.Nodes {
-		setBack = append(setBack, n.SetBack...)
+		setBack = append(setBack, n.RolledBack...)
 		if len(n.Halted) == 0 {
 			continue
 		}
@@ -23,22 +23,22 @@ func (h *Health) judgeHistories(v *View) {
 				groups += " and " + partitionList(n.Halted[1:])
 			}
 		}
-		h.because(Degraded, "node %s has halted replicas that contradict their leaders (%s), and may hold "+
+		h.addReason(Degraded, "node %s has halted replicas that contradict their leaders (%s), and may hold "+
 			"the only copy of acknowledged writes: keep its data directory, and see "+
 			"docs/recovery.md#a-replica-has-halted",
 			n.Name, groups)
 	}
 	slices.Sort(setBack)
 	for _, id := range slices.Compact(setBack) {
-		h.because(Degraded, "node %s was set back to an old copy of its data directory, so the cluster "+
-			"rejects it: follow docs/recovery.md#a-node-was-set-back before you stop a "+
+		h.addReason(Degraded, "node %s was set back to an old copy of its data directory, so the cluster "+
+			"rejects it: follow docs/recovery.md#a-node-was-rolled-back before you stop a "+
 			"node or delete data", v.Name(id))
 	}
 }
 
 // checkPowerLoss reports the nodes that partitions must hear from before they can elect a leader
 // after a power failure.
-func (h *Health) judgePowerCuts(v *View) {
+func (h *Health) checkPowerLoss(v *View) {
 	for _, awaited := range v.Status.Nodes {
 		var waiting []int
 		for _, p := range v.Status.Partitions {
@@ -53,8 +53,8 @@ func (h *Health) judgePowerCuts(v *View) {
 		if v.Down(awaited.ID) {
 			advice = "start it, or abandon these writes with vega-client cluster remove " + awaited.Name + " --force"
 		}
-		h.because(Unavailable, "after a power failure, %s must wait for node %s, which may have the latest "+
-			"writes: %s (docs/recovery.md#after-a-power-cut)", partitionList(waiting), awaited.Name, advice)
+		h.addReason(Unavailable, "after a power failure, %s must wait for node %s, which may have the latest "+
+			"writes: %s (docs/recovery.md#after-a-power-failure)", partitionList(waiting), awaited.Name, advice)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 // A replica that is recovering from a power failure makes the cluster degraded and its node not
 // ready. If the recovery has to wait for a node that is down, the cluster is unavailable, but the
 // recovering node reports ready so that it can serve other partitions.
-func TestPowerCut_ReplicaInDoubtDelaysHealthAndReadiness(t *testing.T) {
+func TestPowerCut_RecoveringReplicaDelaysHealthAndReadiness(t *testing.T) {
 	ids := []string{"a", "b", "c"}
 	st := &wire.ClusterStatus{Node: "a", Replicas: 3, Partitions: []wire.PartitionStatus{{Leader: "c", Voters: ids}}}
 	st.Meta.Leader = "b"
@@ -21,14 +21,14 @@ func TestPowerCut_ReplicaInDoubtDelaysHealthAndReadiness(t *testing.T) {
 	}
 	check := func(when string, verdict Verdict, ready bool) {
 		t.Helper()
-		health := Judge(st)
+		health := Evaluate(st)
 		if why := New(st).WhyNotReady(false); health.Verdict != verdict || (why == "") != ready {
 			t.Errorf("%s: status = %q, WhyNotReady() = %q; want verdict %v and ready = %v",
 				when, health.Line(), why, verdict, ready)
 		}
 	}
 	check("before the power failure", Healthy, true)
-	st.Nodes[0].InDoubt = []int{0}
+	st.Nodes[0].Recovering = []int{0}
 	check("while recovering", Degraded, false)
 	st.Nodes[2].State = wire.NodeDown
 	st.Nodes[0].WaitsFor = map[string][]int{"c": {0}}

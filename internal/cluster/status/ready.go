@@ -72,7 +72,7 @@ func (v *View) isBehind(p *wire.PartitionStatus, node string, isNew bool) bool {
 	current := slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool {
 		return r.Node == node && v.isCurrent(p, &r)
 	})
-	return !current || v.Down(p.Leader) || v.Damaged(p.Number, node)
+	return !current || v.Down(p.Leader) || v.Corrupt(p.Number, node)
 }
 
 // predecessor returns the first of the given voters that is down and that self is probably

@@ -33,7 +33,7 @@ func addEmptyNode(st *wire.ClusterStatus, peerAddr string) {
 	st.Nodes = append(st.Nodes, wire.NodeStatus{ID: "d", Name: "d", PeerAddr: peerAddr, State: wire.NodeJoining})
 }
 
-func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
+func TestJudge_HealthyMeansTheClusterSurvivesLosingANode(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(st *wire.ClusterStatus)
@@ -66,7 +66,7 @@ func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
 	} {
 		st := trio()
 		c.change(st)
-		h := Judge(st)
+		h := Evaluate(st)
 		if got := h.Line(); !strings.HasPrefix(got, c.want) || (c.want == "healthy" && got != c.want) ||
 			len(h.Reasons) > 1 {
 			t.Errorf("%s: Line() = %q, want prefix %q and at most one reason", c.name, got, c.want)
@@ -74,7 +74,7 @@ func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
 	}
 }
 
-func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
+func TestWhyNotReady_ReportsWhatTheNodeIsWaitingFor(t *testing.T) {
 	lose := func(st *wire.ClusterStatus, node int) {
 		st.Nodes[node].State = wire.NodeDown
 		st.Nodes[node].LastSeenMsAgo = -1
@@ -92,7 +92,7 @@ func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
 			"catching up with partition 1"},
 		{"loading a snapshot", func(st *wire.ClusterStatus) { st.Nodes[2].Loading = []wire.LoadStatus{{Partition: 1}} },
 			"catching up with partition 1"},
-		{"corrupt replica", func(st *wire.ClusterStatus) { st.Nodes[2].Damaged = []int{0} },
+		{"corrupt replica", func(st *wire.ClusterStatus) { st.Nodes[2].Corrupt = []int{0} },
 			"catching up with partition 0"},
 		{"corrupt replica is being rebuilt", func(st *wire.ClusterStatus) {
 			st.Partitions[0].Voters = []string{"a", "b"}
@@ -128,7 +128,7 @@ func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
 
 // The status waits for a starting node to build a search index only if the build has not stalled
 // and a node that has finished starting already has the complete index.
-func TestAwaitedIndex_IsAnAdvancingBuildThatAReadyNodeHas(t *testing.T) {
+func TestAwaitedIndex_RequiresProgressAndACompleteIndexElsewhere(t *testing.T) {
 	for _, c := range []struct {
 		own, other             string
 		otherStarts, isAwaited bool
@@ -147,7 +147,7 @@ func TestAwaitedIndex_IsAnAdvancingBuildThatAReadyNodeHas(t *testing.T) {
 		if c.own != "" {
 			st.Nodes[0].Indexes = map[string]string{"0/i": c.own}
 		}
-		if health := Judge(st); health.Indexing != c.isAwaited {
+		if health := Evaluate(st); health.Indexing != c.isAwaited {
 			t.Errorf("%+v: Indexing = %v, want %v (status %q)", c, health.Indexing, c.isAwaited, health.Line())
 		}
 	}

@@ -13,7 +13,7 @@ import (
 const OldBatch = 5 * time.Second
 
 // checkTransactions reports the batches of transactions that have been pending for too long.
-func (h *Health) judgeTransactions(v *View) {
+func (h *Health) checkTransactions(v *View) {
 	if v.Status.Transactions == nil {
 		return
 	}
@@ -26,7 +26,7 @@ func (h *Health) judgeTransactions(v *View) {
 		if missing := v.waitsFor(&b); len(missing) > 0 {
 			text += ": it is waiting for " + partitionList(missing)
 		}
-		h.because(Degraded, "%s", text)
+		h.addReason(Degraded, "%s", text)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // Two transaction batches are pending, each waiting for a partition whose node is down. Only the
 // batch that is at least five seconds old is reported, along with the partition that it is waiting
 // for.
-func TestJudge_NamesThePartitionThatAnOldBatchWaitsFor(t *testing.T) {
+func TestJudge_ReportsThePartitionThatBlocksATransaction(t *testing.T) {
 	st := &wire.ClusterStatus{Replicas: 1, Meta: wire.MetaStatus{Leader: "a"},
 		Nodes: []wire.NodeStatus{{ID: "a", State: wire.NodeActive}, {ID: "b", State: wire.NodeDown}}}
 	for i, node := range []string{"a", "a", "b", "b"} {
@@ -18,13 +18,13 @@ func TestJudge_NamesThePartitionThatAnOldBatchWaitsFor(t *testing.T) {
 			Number: i, Leader: node, Replicas: []wire.ReplicaStatus{{Node: node, Role: wire.ReplicaVoter}},
 		})
 	}
-	without := len(Judge(st).Reasons)
+	without := len(Evaluate(st).Reasons)
 	st.Transactions = &wire.TransactionStatus{Pending: []wire.PendingStatus{
 		{ID: "2.7", AgeMs: 12_300, Participants: []int{1, 2}, Locked: []int{1}},
 		{ID: "3.1", AgeMs: 4999, Participants: []int{0, 3}, Locked: []int{0}},
 	}}
 	want := Reason{Degraded, "a transaction has locked keys for 12 s in partition 1: it waits for partition 2"}
-	if reasons := Judge(st).Reasons; len(reasons) != without+1 || !slices.Contains(reasons, want) {
+	if reasons := Evaluate(st).Reasons; len(reasons) != without+1 || !slices.Contains(reasons, want) {
 		t.Errorf("Reasons = %v, want %d reasons including %v", reasons, without+1, want)
 	}
 }

@@ -9,11 +9,11 @@ import (
 
 // checkVerification reports replicas whose data has diverged, and replicas that the last
 // consistency check could not compare.
-func (h *Health) judgeVerification(v *View) {
+func (h *Health) checkVerification(v *View) {
 	var incomplete []int
 	for _, p := range v.Status.Partitions {
 		if text := v.ReplicaDifference(&p); text != "" {
-			h.because(Degraded, "%s", text)
+			h.addReason(Degraded, "%s", text)
 		} else if len(p.Verification.Unchecked) > 0 && len(p.Replicas) > 1 {
 			incomplete = append(incomplete, p.Number)
 		}

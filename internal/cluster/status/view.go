@@ -46,9 +46,9 @@ func (v *View) Down(node string) bool {
 
 // Corrupt reports whether a node's replica of a partition is unusable, either because it is corrupt
 // and awaiting replacement or because it has halted.
-func (v *View) Damaged(partition int, node string) bool {
+func (v *View) Corrupt(partition int, node string) bool {
 	n := v.nodes[node]
-	return n != nil && (slices.Contains(n.Damaged, partition) || slices.Contains(n.Halted, partition))
+	return n != nil && (slices.Contains(n.Corrupt, partition) || slices.Contains(n.Halted, partition))
 }
 
 // Members returns the number of nodes that are eligible to hold replicas.
@@ -77,19 +77,19 @@ func (v *View) Now(local time.Time) time.Time {
 }
 
 // replicaCounts summarizes the voting replicas of a partition.
-type replicas struct {
+type replicaCounts struct {
 	wanted   int
 	voters   int
 	majority int
 	live     int // intact and on a node that is up
 	current  int // live and up to date; see View.isCurrent
-	damaged  int // on a node that is up, but corrupt or halted
+	corrupt  int // on a node that is up, but corrupt or halted
 }
 
-func (v *View) replicas(p *wire.PartitionStatus) replicas {
+func (v *View) replicas(p *wire.PartitionStatus) replicaCounts {
 	// A target changes by one replica at a time, so also take the final number of replicas into
 	// account.
-	c := replicas{wanted: max(len(p.Target), min(v.Status.Replicas, v.Members()))}
+	c := replicaCounts{wanted: max(len(p.Target), min(v.Status.Replicas, v.Members()))}
 	for _, r := range p.Replicas {
 		if r.Role == wire.ReplicaLearner {
 			continue
@@ -98,8 +98,8 @@ func (v *View) replicas(p *wire.PartitionStatus) replicas {
 		if v.Down(r.Node) {
 			continue
 		}
-		if v.Damaged(p.Number, r.Node) {
-			c.damaged++
+		if v.Corrupt(p.Number, r.Node) {
+			c.corrupt++
 			continue
 		}
 		c.live++
@@ -132,7 +132,7 @@ func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
 	if _, ok := v.loading(p.Number, r.Node); ok {
 		return false // a leader running release 0.3.0 does not report this
 	}
-	if n := v.nodes[r.Node]; n != nil && slices.Contains(n.InDoubt, p.Number) {
+	if n := v.nodes[r.Node]; n != nil && slices.Contains(n.Recovering, p.Number) {
 		return false // its leader may still count entries that it has lost
 	}
 	hasAll := p.Commit > 0 && r.Match >= p.Commit
@@ -141,7 +141,7 @@ func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
 
 // hasTooFewVoters reports whether a group has fewer voters than it should, or has a voter that is
 // down.
-func (v *View) lacksVoters(voters []string, wanted int) bool {
+func (v *View) hasTooFewVoters(voters []string, wanted int) bool {
 	return len(voters) < min(wanted, v.Members()) || slices.ContainsFunc(voters, v.Down)
 }
 
@@ -165,7 +165,7 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	}
 	for _, r := range p.Replicas {
 		if percent, ok := v.loading(p.Number, r.Node); ok {
-			verdict := v.copiesVerdict(c)
+			verdict := v.replicaVerdict(c)
 			if c.current < c.live {
 				verdict = Degraded
 			}
@@ -174,12 +174,12 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	}
 	for _, m := range v.Status.Moves {
 		if m.Partition == p.Number {
-			return fmt.Sprintf("%s %.0f %%", m.Step, m.Percent), v.copiesVerdict(c)
+			return fmt.Sprintf("%s %.0f %%", m.Step, m.Percent), v.replicaVerdict(c)
 		}
 	}
 	switch {
-	case c.damaged > 0:
-		return fmt.Sprintf("%d of %d replicas, %d corrupt", c.live, c.wanted, c.damaged), Degraded
+	case c.corrupt > 0:
+		return fmt.Sprintf("%d of %d replicas, %d corrupt", c.live, c.wanted, c.corrupt), Degraded
 	case c.live < c.wanted:
 		return fmt.Sprintf("%d of %d replicas", c.live, c.wanted), Degraded
 	case c.current < c.live:
@@ -192,7 +192,7 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	return "ok", Healthy
 }
 
-func (v *View) copiesVerdict(c replicas) Verdict {
+func (v *View) replicaVerdict(c replicaCounts) Verdict {
 	if c.live < c.wanted {
 		return Degraded
 	}

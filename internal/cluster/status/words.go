@@ -26,10 +26,10 @@ func NounOf(n int, noun string) string {
 // Ranges formats ascending numbers as a list of ranges, such as "3, 7–12". A long list is truncated
 // with an ellipsis.
 func Ranges(numbers []int) string {
-	const most = 8
+	const maxParts = 8
 	parts := AllRanges(numbers)
-	if len(parts) > most {
-		parts = append(parts[:most], "…")
+	if len(parts) > maxParts {
+		parts = append(parts[:maxParts], "…")
 	}
 	return strings.Join(parts, ", ")
 }

@@ -12,7 +12,7 @@ import (
 
 // Unless it was truncated, the output of Ranges must expand to exactly the numbers that were passed
 // in.
-func TestRanges_AreShortAndTrue(t *testing.T) {
+func TestRanges_ExpandToTheOriginalNumbers(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		present := rapid.SliceOfNDistinct(rapid.IntRange(0, 30), 0, 31, rapid.ID).Draw(t, "numbers")
 		sorted := []int{}

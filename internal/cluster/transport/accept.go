@@ -73,8 +73,8 @@ func (t *Transport) removeHandshake(c *conn) {
 func (t *Transport) serve(c *conn) {
 	from := host(c)
 	h, err := c.acceptHello(t.failures.delay(from))
-	if errors.Is(err, errNotProved) {
-		c.Write((&answer{version: t.newest(), code: NotProved, text: errNotProved.Error()}).append(nil))
+	if errors.Is(err, errWrongSecret) {
+		c.Write((&helloReply{version: t.newest(), code: WrongSecret, text: errWrongSecret.Error()}).append(nil))
 		c.drain()
 	}
 	t.removeHandshake(c)
@@ -89,9 +89,9 @@ func (t *Transport) serve(c *conn) {
 		}
 		return
 	}
-	p, refusal := t.admit(h)
-	if refusal != nil {
-		t.sendRefusal(c, h, refusal)
+	p, rejection := t.admit(h)
+	if rejection != nil {
+		t.sendRejection(c, h, rejection)
 		return
 	}
 	defer t.removeEstablished(h)
@@ -104,19 +104,19 @@ func (t *Transport) serve(c *conn) {
 }
 
 // sendRejection logs why a hello was rejected and sends the reason to the peer.
-func (t *Transport) sendRefusal(c *conn, h hello, refusal *RefusedError) {
-	if t.logLimiter.allow(refusal.Code.String() + h.from.String()) {
+func (t *Transport) sendRejection(c *conn, h hello, rejection *RejectedError) {
+	if t.logLimiter.allow(rejection.Code.String() + h.from.String()) {
 		level := slog.LevelWarn
-		if refusal.Code == CopyRunning || refusal.Code == DuplicateID {
+		if rejection.Code == CopyRunning || rejection.Code == DuplicateID {
 			level = slog.LevelError
 		}
 		t.log.Log(t.ctx, level, "refused a peer", "peer", h.from, "from", c.RemoteAddr(),
-			"purpose", h.purpose, "reason", refusal.Code, "text", refusal.Text)
+			"purpose", h.purpose, "reason", rejection.Code, "text", rejection.Text)
 	}
-	if refusal.Code == WrongCluster && t.options.WrongCluster != nil && !h.to.IsZero() {
+	if rejection.Code == WrongCluster && t.options.WrongCluster != nil && !h.to.IsZero() {
 		t.options.WrongCluster(h.cluster, h.to)
 	}
-	b := (&answer{version: t.newest(), code: refusal.Code, text: refusal.Text}).append(nil)
+	b := (&helloReply{version: t.newest(), code: rejection.Code, text: rejection.Text}).append(nil)
 	c.Write(append(b, c.proof.tag(b)...))
 }
 
@@ -128,7 +128,7 @@ func (t *Transport) servePurpose(c *conn, p *peer, h hello) error {
 		// connection.
 		return t.receiveFrames(c, p, h)
 	}
-	if err := c.sendAnswer(h); err != nil {
+	if err := c.sendHelloReply(h); err != nil {
 		return err
 	}
 	switch h.purpose {
@@ -181,8 +181,8 @@ func (c *conn) acceptHello(pause time.Duration) (hello, error) {
 
 // sendHelloReply accepts the hello and completes the handshake on the accepting side. When it
 // returns without an error, the connection is ready for use.
-func (c *conn) sendAnswer(h hello) error {
-	a := answer{
+func (c *conn) sendHelloReply(h hello) error {
+	a := helloReply{
 		version: min(c.t.newest(), h.highest),
 		node:    c.t.options.Node,
 		cluster: c.t.options.Cluster,
@@ -198,13 +198,13 @@ func (c *conn) sendAnswer(h hello) error {
 	return c.introduce(h, h.from)
 }
 
-func refuse(code RefusalCode, format string, args ...any) *RefusedError {
-	return &RefusedError{Code: code, Text: fmt.Sprintf(format, args...)}
+func reject(code RejectionCode, format string, args ...any) *RejectedError {
+	return &RejectedError{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
 // checkHello returns a rejection if a hello is invalid, is addressed to another node or cluster, or
 // offers no protocol version that this node accepts.
-func (t *Transport) checkHello(h hello) *RefusedError {
+func (t *Transport) checkHello(h hello) *RejectedError {
 	self := t.options.Node
 	cluster := t.options.Cluster
 	nonMember := h.cluster.IsZero()
@@ -212,35 +212,35 @@ func (t *Transport) checkHello(h hello) *RefusedError {
 	servesPurpose := knownPurpose && (h.purpose != purposeRequests || t.options.Requests != nil)
 	switch {
 	case h.highest < t.oldest():
-		return refuse(WrongVersion,
+		return reject(WrongVersion,
 			"the connecting node supports peer protocol versions %d to %d, but the cluster requires "+
 				"version %d; upgrade the connecting node to a newer release",
 			h.lowest, h.highest, t.oldest())
 	case h.lowest > t.newest():
-		return refuse(WrongVersion,
+		return reject(WrongVersion,
 			"the connecting node supports peer protocol versions %d to %d, but the node it dialed supports "+
 				"only %d to %d; upgrade the older node first, using an intermediate release",
 			h.lowest, h.highest, t.oldest(), t.newest())
 	case h.from.IsZero() || !servesPurpose:
-		return refuse(BadRequest, "the hello has no node ID or an unsupported purpose")
+		return reject(BadRequest, "the hello has no node ID or an unsupported purpose")
 	case h.from == self && h.boot == t.options.Boot:
-		return refuse(OwnAddress, "the node has dialed its own address")
+		return reject(OwnAddress, "the node has dialed its own address")
 	case h.from == self:
-		return refuse(CopyRunning,
+		return reject(CopyRunning,
 			"both nodes have the ID %s, so one is running on a copy of the other's data directory; stop "+
 				"one of them, and give each node its own data directory", self)
 	case nonMember && h.purpose != purposeCall:
-		return refuse(BadRequest, "only calls are accepted without a cluster ID")
+		return reject(BadRequest, "only calls are accepted without a cluster ID")
 	case !nonMember && cluster.IsZero():
-		return refuse(WrongCluster, "this node does not belong to a cluster yet")
+		return reject(WrongCluster, "this node does not belong to a cluster yet")
 	case !nonMember && h.cluster != cluster:
-		return refuse(WrongCluster,
+		return reject(WrongCluster,
 			"this node belongs to cluster %.8s…, but the connecting node belongs to %.8s…; check "+
 				"the peer addresses", cluster, h.cluster)
 	case h.to.IsZero() && h.purpose != purposeCall:
-		return refuse(BadRequest, "the hello does not specify the expected node ID")
+		return reject(BadRequest, "the hello does not specify the expected node ID")
 	case !h.to.IsZero() && h.to != self:
-		return refuse(WrongNode, "this address belongs to node %s, not node %s", self, h.to)
+		return reject(WrongNode, "this address belongs to node %s, not node %s", self, h.to)
 	}
 	return nil
 }
@@ -248,19 +248,19 @@ func (t *Transport) checkHello(h hello) *RefusedError {
 // admit decides whether to accept an incoming connection. An accepted connection counts against the
 // connection limits until the caller calls removeEstablished. The returned peer is nil if the
 // sender is not a cluster member.
-func (t *Transport) admit(h hello) (*peer, *RefusedError) {
-	if refusal := t.checkHello(h); refusal != nil {
-		return nil, refusal
+func (t *Transport) admit(h hello) (*peer, *RejectedError) {
+	if rejection := t.checkHello(h); rejection != nil {
+		return nil, rejection
 	}
 	if nonMember := h.cluster.IsZero(); nonMember {
 		return nil, t.establish(h)
 	}
 	if t.options.Admit != nil {
 		if err := t.options.Admit(h.from, h.boot); err != nil {
-			if refusal, ok := errors.AsType[*RefusedError](err); ok {
-				return nil, refusal
+			if rejection, ok := errors.AsType[*RejectedError](err); ok {
+				return nil, rejection
 			}
-			return nil, refuse(NotAdmitted, "%v", err)
+			return nil, reject(NotAdmitted, "%v", err)
 		}
 	}
 	t.mu.Lock()
@@ -268,9 +268,9 @@ func (t *Transport) admit(h hello) (*peer, *RefusedError) {
 	t.mu.Unlock()
 	switch {
 	case p == nil:
-		return nil, refuse(Busy, "this node already knows %d nodes, which is its limit", t.limits.Peers)
+		return nil, reject(Busy, "this node already knows %d nodes, which is its limit", t.limits.Peers)
 	case p.stalePeer(h.boot):
-		return nil, refuse(DuplicateID, "a newer process has connected with the same node ID %s, so a copy "+
+		return nil, reject(DuplicateID, "a newer process has connected with the same node ID %s, so a copy "+
 			"of the data directory is in use; stop one of the two processes", h.from)
 	}
 	return p, t.establish(h)
@@ -278,18 +278,18 @@ func (t *Transport) admit(h hello) (*peer, *RefusedError) {
 
 // establish counts a new connection against the connection limits, or returns a rejection if one of
 // them has been reached.
-func (t *Transport) establish(h hello) *RefusedError {
+func (t *Transport) establish(h hello) *RejectedError {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	nonMember := h.cluster.IsZero()
 	switch {
 	case t.established >= t.limits.Connections:
-		return refuse(Busy, "this node has reached its limit of %d incoming connections", t.established)
+		return reject(Busy, "this node has reached its limit of %d incoming connections", t.established)
 	case h.purpose == purposeSnapshot && t.receiving >= t.limits.Snapshots:
-		return refuse(Busy, "this node has reached its limit of %d concurrent incoming "+
+		return reject(Busy, "this node has reached its limit of %d concurrent incoming "+
 			"snapshots; try again", t.receiving)
 	case nonMember && t.nonMemberCalls >= t.limits.NonMemberCalls:
-		return refuse(Busy, "this node has reached its limit of %d concurrent calls from non-members; try again",
+		return reject(Busy, "this node has reached its limit of %d concurrent calls from non-members; try again",
 			t.nonMemberCalls)
 	}
 	t.countEstablished(h, 1)

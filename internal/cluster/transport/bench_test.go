@@ -35,7 +35,7 @@ func BenchmarkSend(b *testing.B) {
 	}
 }
 
-func TestSend_AllocatesNothingInSteadyUse(t *testing.T) {
+func TestSend_DoesNotAllocateInSteadyState(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)

@@ -21,7 +21,7 @@ func drawID(t *rapid.T, name string) ring.NodeID {
 	return ring.NodeID(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, name))
 }
 
-func TestCodec_HellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
+func TestCodec_HandshakeMessagesRoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		h := hello{
 			lowest: rapid.Byte().Draw(t, "lowest"), highest: rapid.Byte().Draw(t, "highest"),
@@ -32,12 +32,12 @@ func TestCodec_HellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
 		if got, err := readHello(bytes.NewReader(b)); err != nil || got != h || len(b) != helloSize {
 			t.Fatalf("readHello() = %+v, %v from %d bytes, want %+v from %d bytes", got, err, len(b), h, helloSize)
 		}
-		a := answer{
-			version: rapid.Byte().Draw(t, "version"), code: RefusalCode(rapid.Uint16().Draw(t, "code")),
+		a := helloReply{
+			version: rapid.Byte().Draw(t, "version"), code: RejectionCode(rapid.Uint16().Draw(t, "code")),
 			node: drawID(t, "node"), cluster: drawID(t, "answerer's cluster"), boot: rapid.Uint64().Draw(t, "answerer's boot"),
 			text: strings.Repeat("t", rapid.IntRange(0, maxText).Draw(t, "text")),
 		}
-		if got, err := readAnswer(bytes.NewReader(a.append(nil))); err != nil || got != a {
+		if got, err := readHelloReply(bytes.NewReader(a.append(nil))); err != nil || got != a {
 			t.Fatalf("readHelloReply() = %+v, %v, want %+v", got, err, a)
 		}
 		b[rapid.IntRange(0, helloSize-1).Draw(t, "corrupt byte")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "corrupt bit")
@@ -53,22 +53,22 @@ func TestCodec_HelloIsLaidOutAsDocumented(t *testing.T) {
 	if got := fmt.Sprintf("%x", h.append(nil)[:64]); got != want {
 		t.Errorf("encoded hello:\n%s\nwant:\n%s", got, want)
 	}
-	a := answer{version: 1, code: Busy, node: ring.NodeID{0xaa}, cluster: ring.NodeID{0xbb}, boot: 1, text: "no"}
+	a := helloReply{version: 1, code: Busy, node: ring.NodeID{0xaa}, cluster: ring.NodeID{0xbb}, boot: 1, text: "no"}
 	want = "564e4f4445" + "01" + "0900" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "0100000000000000" + "0200" + "0000"
 	if got := a.append(nil); fmt.Sprintf("%x", got[:52]) != want || string(got[56:]) != "no" {
 		t.Errorf("encoded reply:\n%x\nwant prefix:\n%s", got, want)
 	}
 }
 
-func TestCodec_TextsFromTheNetworkAreFitForALog(t *testing.T) {
-	a := answer{version: 1, code: Busy, text: "two\nlines\x1b[31m and \xff" + strings.Repeat("x", 1000)}
-	got, err := readAnswer(bytes.NewReader(a.append(nil)))
+func TestCodec_ReplyTextIsSanitizedForLogging(t *testing.T) {
+	a := helloReply{version: 1, code: Busy, text: "two\nlines\x1b[31m and \xff" + strings.Repeat("x", 1000)}
+	got, err := readHelloReply(bytes.NewReader(a.append(nil)))
 	if err != nil || len(got.text) != maxText || strings.ContainsFunc(got.text, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		t.Errorf("readHelloReply() returned text %q and error %v, want %d printable bytes", got.text, err, maxText)
 	}
 }
 
-func TestCodec_FramesAreReadHoweverTheyAreCut(t *testing.T) {
+func TestCodec_FramesSurviveArbitraryReadBoundaries(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		sizes := rapid.SliceOfN(rapid.OneOf(rapid.IntRange(0, 40), rapid.IntRange(0, 3*readBuffer)), 0, 12).Draw(t, "sizes")
 		var stream []byte
@@ -106,7 +106,7 @@ type stutter struct {
 
 func (s *stutter) Read(b []byte) (int, error) { return s.src.Read(b[:min(len(b), s.n)]) }
 
-func TestCodec_SnapshotsBodyIsCompleteOnlyWithItsEnd(t *testing.T) {
+func TestCodec_SnapshotBodyRequiresAValidEndFrame(t *testing.T) {
 	piece := func(text string) []byte { return appendFrame(nil, []byte{bodyTag}, []byte(text)) }
 	end := func(size uint64) []byte { return appendFrame(nil, []byte{endTag}, le.AppendUint64(nil, size)) }
 	alive := appendFrame(nil)
@@ -135,7 +135,7 @@ func TestCodec_SnapshotsBodyIsCompleteOnlyWithItsEnd(t *testing.T) {
 	}
 }
 
-func TestCodec_ReaderLetsGoOfTheBufferOfALargeFrame(t *testing.T) {
+func TestCodec_ReaderReleasesItsBufferAfterALargeFrame(t *testing.T) {
 	stream := appendFrame(appendFrame(nil, make([]byte, 5<<20)), []byte("small"))
 	frames := frameReader{src: iotest.OneByteReader(bytes.NewReader(stream[len(stream)-13:])), max: 8 << 20}
 	frames.src = io.MultiReader(bytes.NewReader(stream[:len(stream)-13]), frames.src)
@@ -178,7 +178,7 @@ func TestCodec_AnnouncedLengthAllocatesNothing(t *testing.T) {
 
 func FuzzHello(f *testing.F) {
 	h := hello{lowest: 1, highest: 1, purpose: purposeFrames, boot: 1}
-	a := answer{version: 1, code: Busy, text: "busy"}
+	a := helloReply{version: 1, code: Busy, text: "busy"}
 	f.Add(h.append(nil))
 	f.Add(a.append(nil))
 	f.Add([]byte("GET / HTTP/1.1\r\n"))
@@ -187,7 +187,7 @@ func FuzzHello(f *testing.F) {
 			if h, err := readHello(bytes.NewReader(data)); err == nil && !bytes.HasPrefix(data, h.append(nil)) {
 				t.Fatal("readHello() accepted a hello that re-encodes to different bytes")
 			}
-			if a, err := readAnswer(bytes.NewReader(data)); err == nil && len(a.text) > 3*maxText {
+			if a, err := readHelloReply(bytes.NewReader(data)); err == nil && len(a.text) > 3*maxText {
 				t.Fatal("readHelloReply() returned a text that exceeds the length limit")
 			}
 		})

@@ -116,13 +116,13 @@ func (c *conn) drain() {
 
 // upgrade performs the TLS handshake if TLS is configured. The side that dialed acts as the TLS
 // client.
-func (c *conn) upgrade(ctx context.Context, dialled bool) error {
+func (c *conn) upgrade(ctx context.Context, dialed bool) error {
 	config := c.t.options.TLS
 	if config == nil {
 		return nil
 	}
 	wrap := tls.Server
-	if dialled {
+	if dialed {
 		wrap = tls.Client
 	}
 	secure := wrap(c.Conn, config)

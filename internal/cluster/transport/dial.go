@@ -18,17 +18,17 @@ import (
 
 // open dials addr, performs the handshake, and returns the connection and the remote node's reply.
 // The to argument is the ID that the remote node must have, or zero to accept any node.
-func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what purpose) (*conn, answer, error) {
+func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what purpose) (*conn, helloReply, error) {
 	dialing, cancel := context.WithTimeout(ctx, t.limits.Dial)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
 	raw, err := t.options.Network.Dial(dialing, addr, t.keepAlive())
 	if err != nil {
-		return nil, answer{}, t.cause(ctx, err)
+		return nil, helloReply{}, t.cause(ctx, err)
 	}
 	c := t.track(raw)
 	if c == nil {
-		return nil, answer{}, ErrClosed
+		return nil, helloReply{}, ErrClosed
 	}
 	stop := context.AfterFunc(ctx, c.abort)
 	a, err := c.sendHello(ctx, addr, to, what)
@@ -37,7 +37,7 @@ func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what 
 	}
 	if err != nil {
 		c.release()
-		return nil, answer{}, t.cause(ctx, err)
+		return nil, helloReply{}, t.cause(ctx, err)
 	}
 	return c, a, nil
 }
@@ -64,16 +64,16 @@ func (t *Transport) cause(ctx context.Context, err error) error {
 
 // sendHello performs the handshake on the dialing side, and verifies that the expected node
 // replied.
-func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what purpose) (answer, error) {
+func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what purpose) (helloReply, error) {
 	t := c.t
 	if err := c.SetDeadline(time.Now().Add(t.limits.Handshake)); err != nil {
-		return answer{}, err
+		return helloReply{}, err
 	}
 	if err := c.upgrade(ctx, true); err != nil {
-		return answer{}, tlsAdvice(addr, err)
+		return helloReply{}, tlsAdvice(addr, err)
 	}
 	if err := c.beginProof(true); err != nil {
-		return answer{}, c.noAnswer(addr, err)
+		return helloReply{}, c.handshakeError(addr, err)
 	}
 	h := hello{
 		lowest: t.oldest(), highest: t.newest(), purpose: what,
@@ -81,53 +81,53 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 	}
 	b := h.append(nil)
 	if _, err := c.Write(append(b, c.proof.tag(b)...)); err != nil {
-		return answer{}, fmt.Errorf("%s: sending the hello: %w", addr, err)
+		return helloReply{}, fmt.Errorf("%s: sending the hello: %w", addr, err)
 	}
 	var received bytes.Buffer
-	a, err := readAnswer(io.TeeReader(c, &received))
-	if err == nil && a.code != NotProved {
+	a, err := readHelloReply(io.TeeReader(c, &received))
+	if err == nil && a.code != WrongSecret {
 		// Every reply is tagged except a WrongSecret rejection, for which the two sides have no
 		// shared key.
 		err = c.proof.readTag(c, received.Bytes())
 	}
 	if err != nil {
-		return answer{}, c.noAnswer(addr, err)
+		return helloReply{}, c.handshakeError(addr, err)
 	}
 	switch {
 	case a.code != 0:
-		refused := &RefusedError{Addr: addr, Code: a.code, Text: a.text}
-		if t.options.Refused != nil {
-			t.options.Refused(refused)
+		rejected := &RejectedError{Addr: addr, Code: a.code, Text: a.text}
+		if t.options.Rejected != nil {
+			t.options.Rejected(rejected)
 		}
-		return answer{}, refused
+		return helloReply{}, rejected
 	case a.version < h.lowest || a.version > h.highest:
-		return answer{}, fmt.Errorf("%s: remote node chose peer protocol version %d, but only versions %d "+
+		return helloReply{}, fmt.Errorf("%s: remote node chose peer protocol version %d, but only versions %d "+
 			"to %d were offered",
 			addr, a.version, h.lowest, h.highest)
 	case !to.IsZero() && a.node != to:
-		return answer{}, fmt.Errorf("%s: the reply came from node %s, not node %s", addr, a.node, to)
+		return helloReply{}, fmt.Errorf("%s: the reply came from node %s, not node %s", addr, a.node, to)
 	case !h.cluster.IsZero() && a.cluster != h.cluster:
-		return answer{}, fmt.Errorf("%s: the reply came from a node in another cluster", addr)
+		return helloReply{}, fmt.Errorf("%s: the reply came from a node in another cluster", addr)
 	}
 	return a, c.introduce(h, a.node)
 }
 
 // handshakeError converts a failure to get a valid handshake reply into an error that helps the
 // operator find the cause, such as a wrong port or mismatched TLS settings.
-func (c *conn) noAnswer(addr string, err error) error {
-	if refused, ok := errors.AsType[*RefusedError](err); ok {
-		refused.Addr = addr
-		return refused
+func (c *conn) handshakeError(addr string, err error) error {
+	if rejected, ok := errors.AsType[*RejectedError](err); ok {
+		rejected.Addr = addr
+		return rejected
 	}
 	overTLS := c.t.options.TLS != nil
 	if errors.Is(err, os.ErrDeadlineExceeded) && !overTLS {
 		err = c.probeProtocol(err)
 	}
-	if other, ok := errors.AsType[*notAnAnswerError](err); ok {
+	if other, ok := errors.AsType[*badReplyError](err); ok {
 		return &NotAPeerError{Addr: addr, Text: other.describe(overTLS)}
 	}
 	hint := ""
-	if !overTLS && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, errNotProved) {
+	if !overTLS && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, errWrongSecret) {
 		hint = " (if its peer port uses TLS, this node must use TLS too; development builds from before " +
 			"the first release also do not reply)"
 	}
@@ -151,7 +151,7 @@ func (c *conn) probeProtocol(err error) error {
 		// Either there is still no response, or the server is a node that was merely slow.
 		return err
 	}
-	return &notAnAnswerError{first: b}
+	return &badReplyError{first: b}
 }
 
 // tlsAdvice wraps a TLS handshake error with advice for the operator.

@@ -16,40 +16,40 @@ var ErrUnknownNode = errors.New("the address of this node is unknown")
 
 // RejectionCode identifies the reason why a node rejected a connection. The codes are sent over the
 // network, so their values must never change.
-type RefusalCode uint16
+type RejectionCode uint16
 
 const (
-	WrongVersion RefusalCode = 1  // the nodes have no protocol version in common
-	BadRequest   RefusalCode = 2  // the hello is invalid
-	WrongCluster RefusalCode = 3  // the node belongs to another cluster
-	WrongNode    RefusalCode = 4  // the address now belongs to another node
-	OwnAddress   RefusalCode = 5  // the node dialed itself
-	CopyRunning  RefusalCode = 6  // both sides have the same node ID (copied data directory)
-	DuplicateID  RefusalCode = 7  // a newer process with the same node ID has connected
-	NotAdmitted  RefusalCode = 8  // Options.Admit failed, for example for a removed member
-	Busy         RefusalCode = 9  // a connection limit has been reached
-	NotProved    RefusalCode = 10 // the two sides do not share the cluster secret
-	SetBack      RefusalCode = 11 // the dialer's data directory is older than the state it was last seen in
+	WrongVersion RejectionCode = 1  // the nodes have no protocol version in common
+	BadRequest   RejectionCode = 2  // the hello is invalid
+	WrongCluster RejectionCode = 3  // the node belongs to another cluster
+	WrongNode    RejectionCode = 4  // the address now belongs to another node
+	OwnAddress   RejectionCode = 5  // the node dialed itself
+	CopyRunning  RejectionCode = 6  // both sides have the same node ID (copied data directory)
+	DuplicateID  RejectionCode = 7  // a newer process with the same node ID has connected
+	NotAdmitted  RejectionCode = 8  // Options.Admit failed, for example for a removed member
+	Busy         RejectionCode = 9  // a connection limit has been reached
+	WrongSecret  RejectionCode = 10 // the two sides do not share the cluster secret
+	SetBack      RejectionCode = 11 // the dialer's data directory is older than the state it was last seen in
 )
 
-var refusalNames = map[RefusalCode]string{
+var rejectionNames = map[RejectionCode]string{
 	WrongVersion: "wrong version", BadRequest: "bad request", WrongCluster: "wrong cluster", WrongNode: "wrong node",
 	OwnAddress: "own address", CopyRunning: "copy running", DuplicateID: "duplicate node id",
-	NotAdmitted: "not admitted", Busy: "busy", NotProved: "not proved", SetBack: "set back",
+	NotAdmitted: "not admitted", Busy: "busy", WrongSecret: "not proved", SetBack: "set back",
 }
 
-func (c RefusalCode) String() string {
-	return cmp.Or(refusalNames[c], fmt.Sprintf("rejection %d", uint16(c)))
+func (c RejectionCode) String() string {
+	return cmp.Or(rejectionNames[c], fmt.Sprintf("rejection %d", uint16(c)))
 }
 
 // RejectedError reports that the remote node rejected the connection during the handshake.
-type RefusedError struct {
+type RejectedError struct {
 	Addr string // the address that was dialed
-	Code RefusalCode
+	Code RejectionCode
 	Text string // the remote node's explanation
 }
 
-func (e *RefusedError) Error() string {
+func (e *RejectedError) Error() string {
 	return fmt.Sprintf("%s rejected the connection (%s): %s", e.Addr, e.Code, e.Text)
 }
 

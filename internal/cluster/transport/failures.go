@@ -9,7 +9,7 @@ import (
 const (
 	failureDelay    = 10 * time.Millisecond  // delay added per failure from the same address
 	maxFailureDelay = 500 * time.Millisecond // low enough for a legitimate node to still connect
-	failuresExpire  = 10 * time.Second       // how long after its last failure an address is tracked
+	failureTTL      = 10 * time.Second       // how long after its last failure an address is tracked
 	maxFailures     = 256                    // maximum number of addresses tracked
 )
 
@@ -34,14 +34,14 @@ func (f *failures) add(host string) {
 	defer f.mu.Unlock()
 	now := f.now()
 	count := f.byHost[host]
-	if now.Sub(count.last) >= failuresExpire {
+	if now.Sub(count.last) >= failureTTL {
 		count.number = 0
 	}
 	if f.byHost == nil {
 		f.byHost = map[string]failureCount{}
 	}
 	if len(f.byHost) >= maxFailures {
-		maps.DeleteFunc(f.byHost, func(_ string, c failureCount) bool { return now.Sub(c.last) >= failuresExpire })
+		maps.DeleteFunc(f.byHost, func(_ string, c failureCount) bool { return now.Sub(c.last) >= failureTTL })
 	}
 	if _, known := f.byHost[host]; known || len(f.byHost) < maxFailures {
 		f.byHost[host] = failureCount{count.number + 1, now}
@@ -53,7 +53,7 @@ func (f *failures) delay(host string) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	count := f.byHost[host]
-	if f.now().Sub(count.last) >= failuresExpire {
+	if f.now().Sub(count.last) >= failureTTL {
 		return 0
 	}
 	return min(time.Duration(count.number)*failureDelay, maxFailureDelay)

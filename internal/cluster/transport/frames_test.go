@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-func TestFrames_ArriveInOrderAndWhole(t *testing.T) {
+func TestFrames_ArriveIntactAndInOrder(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
@@ -77,7 +77,7 @@ func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 	}
 }
 
-func TestFrames_FrameOfTheLargestSizeArrivesAndALargerOneIsNotSent(t *testing.T) {
+func TestFrames_SizeLimitIsInclusive(t *testing.T) {
 	b := newBook()
 	small := withLimits(func(l *Limits) { l.FrameBytes, l.QueueBytes, l.OfflineBytes = 3<<20, 1<<20, 1<<10 })
 	a := startNode(t, b, 1, small)
@@ -120,7 +120,7 @@ func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 	suite.Eventually(t, "space in the queue", func() bool { return a.Send(z.id, frame) })
 }
 
-func TestFrames_NothingIsTakenForNodesWithoutAnAddress(t *testing.T) {
+func TestFrames_SendingFailsForNodesWithoutAnAddress(t *testing.T) {
 	a := startNode(t, newBook(), 1)
 	if a.Send(nodeID(9), []byte("x")) || a.Send(a.id, []byte("x")) {
 		t.Error("Send() to an unknown node or to the local node = true, want false")
@@ -148,7 +148,7 @@ func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 
 // A node that is backing off after a failed dial, here for an hour, redials as soon as the peer
 // connects to it.
-func TestFrames_PeerThatConnectsIsDialledImmediately(t *testing.T) {
+func TestFrames_PeerThatConnectsIsDialedImmediately(t *testing.T) {
 	b := newBook()
 	slow := withLimits(func(l *Limits) { l.PauseMin, l.PauseMax = time.Hour, time.Hour })
 	a := startNode(t, b, 1, slow)
@@ -224,7 +224,7 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 			conns.Go(func() {
 				defer c.Close()
 				if _, err := readHello(c); err == nil {
-					c.Write((&answer{version: clusterversion.Oldest, node: nodeID(3),
+					c.Write((&helloReply{version: clusterversion.Oldest, node: nodeID(3),
 						cluster: testCluster}).append(nil))
 					io.Copy(io.Discard, c)
 				}
@@ -252,7 +252,7 @@ func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 	}
 }
 
-func TestFrames_PeerWithoutAnAddressGetsNoneUntilItHasOneAgain(t *testing.T) {
+func TestFrames_SendingStopsAndResumesWithThePeerAddress(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
@@ -289,7 +289,7 @@ func TestFrames_LostFramesAreReported(t *testing.T) {
 	}
 }
 
-func TestClose_EndsEverythingWithErrClosed(t *testing.T) {
+func TestClose_FailsPendingAndLaterOperations(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
@@ -324,7 +324,7 @@ func TestClose_EndsEverythingWithErrClosed(t *testing.T) {
 
 // A frame is queued, and its epoch ends while the handshake is still in progress. The frame must be
 // discarded rather than sent over the new connection.
-func TestFrames_OfAnEndedEpochAreNotSent(t *testing.T) {
+func TestFrames_FromAnEndedEpochAreDiscarded(t *testing.T) {
 	b := newBook()
 	epoch, endEpoch := context.WithCancel(t.Context())
 	defer endEpoch()

@@ -16,7 +16,7 @@ import (
 
 // Each kind of invalid hello is rejected with its own code and explanation. The connection is
 // closed, the rejection is logged, and the Handler is never called.
-func TestHandshake_EveryRefusalSendsItsReason(t *testing.T) {
+func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withBoot(7), func(o *Options) {
 		o.Admit = func(node ring.NodeID, boot uint64) error {
@@ -28,7 +28,7 @@ func TestHandshake_EveryRefusalSendsItsReason(t *testing.T) {
 	})
 	for name, test := range map[string]struct {
 		change func(h *hello)
-		code   RefusalCode
+		code   RejectionCode
 		text   string
 	}{
 		"a version from the future": {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 },
@@ -65,13 +65,13 @@ func TestHandshake_EveryRefusalSendsItsReason(t *testing.T) {
 	}
 }
 
-func TestHandshake_AddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
+func TestHandshake_NodeAtAReusedAddressReceivesNoFrames(t *testing.T) {
 	b := newBook()
-	refused := make(chan *RefusedError, 100)
+	rejected := make(chan *RejectedError, 100)
 	a := startNode(t, b, 1, func(o *Options) {
-		o.Refused = func(err *RefusedError) {
+		o.Rejected = func(err *RejectedError) {
 			select {
-			case refused <- err:
+			case rejected <- err:
 			default:
 			}
 		}
@@ -79,7 +79,7 @@ func TestHandshake_AddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
 	other := startNode(t, b, 3)
 	b.set(nodeID(2), other.Addr())
 	a.Send(nodeID(2), []byte("for node 2 only"))
-	if err := <-refused; err.Code != WrongNode || err.Addr != other.Addr() {
+	if err := <-rejected; err.Code != WrongNode || err.Addr != other.Addr() {
 		t.Errorf("rejection = %v, want WrongNode from %s", err, other.Addr())
 	}
 	suite.Eventually(t, "the error in the statistics", func() bool { return strings.Contains(a.peerStats(nodeID(2)).LastError, "this address belongs to node") })
@@ -93,7 +93,7 @@ func TestHandshake_AddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
 	}
 }
 
-func TestHandshake_NodeWithoutAClusterTakesOnlyCallsOfNonMembers(t *testing.T) {
+func TestHandshake_NodeWithoutAClusterRejectsMembers(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, func(o *Options) { o.Cluster = ring.NodeID{} })
 	if a := shake(t, dialRaw(t, z.Addr()), validHello(z, purposeFrames)); a.code != WrongCluster || !strings.Contains(a.text, "does not belong to a cluster yet") {
@@ -101,18 +101,18 @@ func TestHandshake_NodeWithoutAClusterTakesOnlyCallsOfNonMembers(t *testing.T) {
 	}
 }
 
-func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
+func TestHandshake_DialerVerifiesTheReply(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	for name, test := range map[string]struct {
-		answer answer
+		answer helloReply
 		want   string
 	}{
-		"another node": {answer{version: clusterversion.Oldest, node: nodeID(8), cluster: testCluster},
+		"another node": {helloReply{version: clusterversion.Oldest, node: nodeID(8), cluster: testCluster},
 			"not node " + nodeID(3).String()},
-		"another cluster": {answer{version: clusterversion.Oldest, node: nodeID(3), cluster: ring.NodeID{1}},
+		"another cluster": {helloReply{version: clusterversion.Oldest, node: nodeID(3), cluster: ring.NodeID{1}},
 			"another cluster"},
-		"a version that was not offered": {answer{version: 99, node: nodeID(3), cluster: testCluster}, "version 99"},
+		"a version that was not offered": {helloReply{version: 99, node: nodeID(3), cluster: testCluster}, "version 99"},
 	} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -163,7 +163,7 @@ func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
 
 // A peer reconnects while the Handler is still processing a frame from its old connection. The new
 // handshake must not complete, and PeerUp must not be called, until the Handler has returned.
-func TestHandshake_NewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
+func TestHandshake_NewConnectionWaitsForTheOldHandlerCall(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	busy := make(chan struct{})
@@ -182,7 +182,7 @@ func TestHandshake_NewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
 		t.Errorf("reading from the first connection returned %v, want it to be closed", err)
 	}
 	second.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
-	if a, err := readAnswer(second); err == nil {
+	if a, err := readHelloReply(second); err == nil {
 		t.Errorf("the second connection got the reply %+v while the Handler was still busy with the first, "+
 			"want no reply yet", a)
 	}
@@ -198,7 +198,7 @@ func TestHandshake_NewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
 
 // Two processes connect with the same node ID. Once the newer one has sent a frame, the older one
 // is disconnected, and all of its later connections are rejected and logged as errors.
-func TestHandshake_OfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
+func TestHandshake_NewerProcessReplacesOlderWithSameNodeID(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	join := func(boot uint64, proof string) net.Conn {
@@ -238,7 +238,7 @@ func TestHandshake_OfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
 
 // A hello can wait in the kernel buffers of a slow node while its sender restarts. When it is
 // finally read, it must not cause the restarted process to be treated as stale.
-func TestHandshake_HelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *testing.T) {
+func TestHandshake_DelayedHelloDoesNotLockOutTheRestartedProcess(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	hello := func(boot uint64) hello { h := validHello(z, purposeFrames); h.boot = boot; return h }
@@ -295,7 +295,7 @@ func TestHandshake_NodesWithTheSameIDAreNotified(t *testing.T) {
 	})
 	b.set(nodeID(9), copied.Addr())
 	_, err := original.Call(t.Context(), copied.Addr(), 1, nil)
-	if refused := (*RefusedError)(nil); !errors.As(err, &refused) || refused.Code != CopyRunning {
+	if rejected := (*RejectedError)(nil); !errors.As(err, &rejected) || rejected.Code != CopyRunning {
 		t.Errorf("Call() to a node with the same ID = %v, want a CopyRunning rejection", err)
 	}
 }
@@ -319,7 +319,7 @@ func TestHandshake_SlowHandshakesBlockNoOtherNode(t *testing.T) {
 	}
 }
 
-func TestHandshake_ThatTakesTooLongIsCutOff(t *testing.T) {
+func TestHandshake_TimesOut(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Handshake = 50 * time.Millisecond }))
 	h := validHello(z, purposeCall)
@@ -337,7 +337,7 @@ func TestHandshake_ThatTakesTooLongIsCutOff(t *testing.T) {
 	}
 }
 
-func TestHandshake_ConnectionsBeyondTheLimitAreRefusedWithAReason(t *testing.T) {
+func TestHandshake_ConnectionsBeyondTheLimitAreRejected(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Connections, l.Snapshots, l.NonMemberCalls, l.Peers = 3, 1, 1, 1 }))
 	h := validHello(z, purposeSnapshot)
@@ -346,7 +346,7 @@ func TestHandshake_ConnectionsBeyondTheLimitAreRefusedWithAReason(t *testing.T) 
 	call := validHello(z, purposeCall)
 	for i, step := range []struct {
 		h    hello
-		want RefusalCode
+		want RejectionCode
 	}{{h, 0}, {h, Busy}, {outsider, 0}, {outsider, Busy}, {call, 0}, {call, Busy}} {
 		if a := shake(t, dialRaw(t, z.Addr()), step.h); a.code != step.want ||
 			(a.code == Busy && !strings.Contains(a.text, "limit")) {
@@ -359,14 +359,14 @@ func TestHandshake_ConnectionsBeyondTheLimitAreRefusedWithAReason(t *testing.T) 
 	}
 }
 
-func TestHandshake_WhatIsNoNodeIsCutOffAndNamedInTheLog(t *testing.T) {
-	damaged := validHello(&testNode{id: nodeID(2)}, purposeFrames).bytes()
-	damaged[30] ^= 1
+func TestHandshake_ForeignProtocolIsDisconnectedAndLogged(t *testing.T) {
+	corrupt := validHello(&testNode{id: nodeID(2)}, purposeFrames).bytes()
+	corrupt[30] ^= 1
 	for said, want := range map[string]string{
 		"GET / HTTP/1.1\r\n\r\n":       "HTTP request",
 		"\x16\x03\x01\x02\x00\x01\x00": "speaks TLS",
 		"*1\r\n$4\r\nPING\r\n":         "not a node's hello",
-		string(damaged):                "checksum",
+		string(corrupt):                "checksum",
 	} {
 		z := startNode(t, newBook(), 2)
 		c := dialRaw(t, z.Addr())
@@ -381,14 +381,14 @@ func TestHandshake_WhatIsNoNodeIsCutOffAndNamedInTheLog(t *testing.T) {
 // bytes returns the encoded hello.
 func (h hello) bytes() []byte { return h.append(nil) }
 
-func TestHandshake_BadFrameClosesTheConnectionWithALine(t *testing.T) {
-	damaged := appendFrame(nil, []byte("hello"))
-	damaged[len(damaged)-1] ^= 0x40
+func TestHandshake_BadFrameClosesTheConnectionAndIsLogged(t *testing.T) {
+	corrupt := appendFrame(nil, []byte("hello"))
+	corrupt[len(corrupt)-1] ^= 0x40
 	for name, test := range map[string]struct {
 		bytes []byte
 		want  string
 	}{
-		"damaged":  {damaged, "checksum"},
+		"damaged":  {corrupt, "checksum"},
 		"oversize": {[]byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}, "exceeds the limit"},
 		// The length is one byte over the limit, but it is not checked until the rest of the header
 		// arrives.
@@ -411,7 +411,7 @@ func TestHandshake_BadFrameClosesTheConnectionWithALine(t *testing.T) {
 	}
 }
 
-func TestHandshake_FrameThatDripsIsCutOff(t *testing.T) {
+func TestHandshake_TrickledFrameTimesOut(t *testing.T) {
 	t.Parallel()
 	z := startNode(t, newBook(), 2, withLimits(func(l *Limits) { l.Frame = 100 * time.Millisecond }))
 	c := dialRaw(t, z.Addr())
@@ -424,7 +424,7 @@ func TestHandshake_FrameThatDripsIsCutOff(t *testing.T) {
 	})
 }
 
-func TestHandshake_NodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
+func TestHandshake_NegotiatesTheHighestCommonVersion(t *testing.T) {
 	b := newBook()
 	older := startNode(t, b, 1, func(o *Options) { o.NewestVersion = clusterversion.Oldest })
 	newer := startNode(t, b, 2, func(o *Options) { o.NewestVersion = clusterversion.Newest + 1 })
@@ -441,12 +441,12 @@ func TestHandshake_NodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
 
 func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
 	b := newBook()
-	refused := make(chan *RefusedError, 100)
+	rejected := make(chan *RejectedError, 100)
 	older := startNode(t, b, 1, func(o *Options) {
 		o.NewestVersion = clusterversion.Oldest
-		o.Refused = func(err *RefusedError) {
+		o.Rejected = func(err *RejectedError) {
 			select {
-			case refused <- err:
+			case rejected <- err:
 			default:
 			}
 		}
@@ -456,7 +456,7 @@ func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
 		o.AgreedVersion = func() uint8 { return 10 }
 	})
 	older.Send(newer.id, []byte("hello"))
-	if err := <-refused; err.Code != WrongVersion || !strings.Contains(err.Text, "requires version 10; upgrade the connecting node") {
+	if err := <-rejected; err.Code != WrongVersion || !strings.Contains(err.Text, "requires version 10; upgrade the connecting node") {
 		t.Errorf("rejection = %v, want WrongVersion with advice to upgrade", err)
 	}
 	newer.Send(older.id, []byte("hello"))
@@ -468,7 +468,7 @@ func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
 	}
 }
 
-func TestHandshake_DevelopmentBuildIsNamedInTheRefusal(t *testing.T) {
+func TestHandshake_DevelopmentBuildIsNamedInTheError(t *testing.T) {
 	_, err := readHello(strings.NewReader("VPEER\x09\x0f\x03"))
 	if err == nil || !strings.Contains(err.Error(), "development build") {
 		t.Errorf("readHello() = %v, want an error that mentions a development build", err)

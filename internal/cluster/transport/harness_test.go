@@ -228,12 +228,12 @@ func validHello(to *testNode, what purpose) hello {
 }
 
 // shake sends a hello over c and returns the reply.
-func shake(t *testing.T, c net.Conn, h hello) answer {
+func shake(t *testing.T, c net.Conn, h hello) helloReply {
 	t.Helper()
 	if _, err := c.Write(h.append(nil)); err != nil {
 		t.Fatal(err)
 	}
-	a, err := readAnswer(c)
+	a, err := readHelloReply(c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,9 +18,9 @@ const (
 	// protocol versions differently. It is recognized only to give a clear error.
 	developmentMagic = "VPEER"
 
-	helloSize  = 68
-	answerSize = 56
-	maxText    = 512 // maximum size of the text in a reply, in bytes
+	helloSize      = 68
+	helloReplySize = 56
+	maxText        = 512 // maximum size of the text in a reply, in bytes
 )
 
 // purpose identifies the kind of traffic that a connection carries.
@@ -91,7 +91,7 @@ func readHello(src io.Reader) (hello, error) {
 		return h, err
 	}
 	if string(b[:len(magic)]) == proofMagic {
-		return h, errNotProved // the sender has a secret, but this node does not
+		return h, errWrongSecret // the sender has a secret, but this node does not
 	}
 	if string(b[:len(magic)]) != magic {
 		return h, &notAPeerError{first: [len(magic)]byte(b[:])}
@@ -110,16 +110,16 @@ func readHello(src io.Reader) (hello, error) {
 
 // helloReply is the accepting side's response to a hello. A zero code means that the connection was
 // accepted.
-type answer struct {
+type helloReply struct {
 	version uint8 // negotiated protocol version
-	code    RefusalCode
+	code    RejectionCode
 	node    ring.NodeID // the replying node; zero in a rejection
 	cluster ring.NodeID // zero in a rejection
 	boot    uint64
 	text    string // the reason for a rejection
 }
 
-func (a *answer) append(b []byte) []byte {
+func (a *helloReply) append(b []byte) []byte {
 	at := len(b)
 	text := a.text[:min(len(a.text), maxText)]
 	b = append(b, magic...)
@@ -136,43 +136,43 @@ func (a *answer) append(b []byte) []byte {
 }
 
 // readHelloReply reads and decodes the reply to a hello.
-func readAnswer(src io.Reader) (answer, error) {
-	var a answer
-	var b [answerSize + maxText]byte
+func readHelloReply(src io.Reader) (helloReply, error) {
+	var a helloReply
+	var b [helloReplySize + maxText]byte
 	if _, err := io.ReadFull(src, b[:len(magic)]); err != nil {
 		return a, err
 	}
 	if string(b[:len(magic)]) != magic {
-		return a, &notAnAnswerError{first: [len(magic)]byte(b[:])}
+		return a, &badReplyError{first: [len(magic)]byte(b[:])}
 	}
-	if _, err := io.ReadFull(src, b[len(magic):answerSize]); err != nil {
+	if _, err := io.ReadFull(src, b[len(magic):helloReplySize]); err != nil {
 		return a, err
 	}
 	size := int(le.Uint16(b[48:]))
 	if size > maxText {
 		return a, fmt.Errorf("handshake reply text of %d bytes exceeds the limit of %d", size, maxText)
 	}
-	text := b[answerSize : answerSize+size]
+	text := b[helloReplySize : helloReplySize+size]
 	if _, err := io.ReadFull(src, text); err != nil {
 		return a, err
 	}
-	if crc32.Update(crc32.Checksum(b[:answerSize-4], castagnoli), castagnoli, text) != le.Uint32(b[answerSize-4:]) {
+	if crc32.Update(crc32.Checksum(b[:helloReplySize-4], castagnoli), castagnoli, text) != le.Uint32(b[helloReplySize-4:]) {
 		return a, errors.New("the handshake reply has a checksum mismatch")
 	}
-	return answer{
-		version: b[5], code: RefusalCode(le.Uint16(b[6:])),
+	return helloReply{
+		version: b[5], code: RejectionCode(le.Uint16(b[6:])),
 		node: ring.NodeID(b[8:]), cluster: ring.NodeID(b[24:]), boot: le.Uint64(b[40:]), text: printable(text),
 	}, nil
 }
 
 // badReplyError is returned on the dialing side when the reply does not start with the magic bytes.
-type notAnAnswerError struct{ first [len(magic)]byte }
+type badReplyError struct{ first [len(magic)]byte }
 
-func (e *notAnAnswerError) Error() string { return "the reply did not come from a node's peer port" }
+func (e *badReplyError) Error() string { return "the reply did not come from a node's peer port" }
 
 // describe guesses from the first bytes of the reply what kind of server sent it. overTLS indicates
 // whether the connection already uses TLS.
-func (e *notAnAnswerError) describe(overTLS bool) string {
+func (e *badReplyError) describe(overTLS bool) string {
 	first := string(e.first[:])
 	isTLSRecord := (first[0] == 0x15 || first[0] == 0x16) && first[1] == 3 // TLS alert or handshake
 	switch {

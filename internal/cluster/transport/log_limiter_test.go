@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestLog_IsNotFilledByWhatComesAgainAndAgain(t *testing.T) {
+func TestLog_RepeatedMessagesAreRateLimited(t *testing.T) {
 	now := time.Unix(0, 0)
 	q := logLimiter{now: func() time.Time { return now }}
 	if !q.allow("a") || q.allow("a") || !q.allow("b") {

@@ -12,7 +12,7 @@ import (
 
 // outsider starts a fake server that calls respond for each connection, and returns its address.
 // The server stops when the test ends.
-func outsider(t *testing.T, answer func(c net.Conn)) (addr string) {
+func outsider(t *testing.T, respond func(c net.Conn)) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -27,7 +27,7 @@ func outsider(t *testing.T, answer func(c net.Conn)) (addr string) {
 				return
 			}
 			c.SetDeadline(time.Now().Add(waitLimit))
-			answer(c)
+			respond(c)
 			c.Close()
 		}
 	}()
@@ -50,7 +50,7 @@ func untilLineEnd(c net.Conn) {
 // Dialing a server that speaks another protocol returns a NotAPeerError that describes the server.
 // A server that is silent, slow or closes the connection could be an unhealthy node, so it must not
 // produce that error.
-func TestDial_WhatIsNoPeerPortIsRecognised(t *testing.T) {
+func TestDial_RecognizesServersThatAreNotPeerPorts(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, newBook(), 1, func(o *Options) { o.Limits.Handshake = 300 * time.Millisecond })
 	for name, test := range map[string]struct {
@@ -75,7 +75,7 @@ func TestDial_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 		"silence":                   func(c net.Conn) { io.Copy(io.Discard, c) },
 		"an immediate close":        func(c net.Conn) {},
 		"a slow node with a secret": func(c net.Conn) { untilLineEnd(c); io.WriteString(c, proofMagic) },
-		"a slow node":               func(c net.Conn) { untilLineEnd(c); c.Write((&answer{version: 1, node: nodeID(3)}).append(nil)) },
+		"a slow node":               func(c net.Conn) { untilLineEnd(c); c.Write((&helloReply{version: 1, node: nodeID(3)}).append(nil)) },
 	} {
 		if _, err := a.Call(t.Context(), outsider(t, answer), 1, nil); err == nil || errors.As(err, new(*NotAPeerError)) {
 			t.Errorf("%s: Call() = %v, want an error other than NotAPeerError", name, err)

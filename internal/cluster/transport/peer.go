@@ -93,7 +93,7 @@ func (p *peer) run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(pause.Take(pauses, rand.Uint64())):
+		case <-time.After(pause.NextJittered(pauses, rand.Uint64())):
 		case <-p.dialNow:
 			pause.Reset()
 		}

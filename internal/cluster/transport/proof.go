@@ -34,9 +34,9 @@ const (
 type direction byte
 
 const (
-	fromDialler direction = 1
-	toDialler   direction = 2
-	nextKey     direction = 0
+	fromDialer direction = 1
+	toDialer   direction = 2
+	nextKey    direction = 0
 )
 
 // proof holds the authentication state of one connection. The two sides stay in sync because they
@@ -49,7 +49,7 @@ type proof struct {
 
 // errWrongSecret is returned when the two sides have different secrets, or only one side has a
 // secret.
-var errNotProved = errors.New(
+var errWrongSecret = errors.New(
 	"the two nodes do not have the same cluster secret: use the same --cluster-secret-file on all nodes")
 
 // sum returns the HMAC of d and parts under the current key.
@@ -82,7 +82,7 @@ func (p *proof) check(message, tag []byte) error {
 		return nil
 	}
 	if !hmac.Equal(p.sum(p.in, message), tag) {
-		return errNotProved
+		return errWrongSecret
 	}
 	p.advance(tag)
 	return nil
@@ -94,7 +94,7 @@ func (p *proof) open(message []byte) ([]byte, error) {
 		return message, nil
 	}
 	if len(message) < tagBytes {
-		return nil, errNotProved
+		return nil, errWrongSecret
 	}
 	at := len(message) - tagBytes
 	return message[:at], p.check(message[:at], message[at:])
@@ -114,24 +114,24 @@ func (p *proof) readTag(src io.Reader, message []byte) error {
 
 // beginProof exchanges nonces with the remote side and derives the connection's initial key. The
 // dialing side sends its nonce first. beginProof does nothing if no secret is configured.
-func (c *conn) beginProof(dialled bool) error {
+func (c *conn) beginProof(dialed bool) error {
 	secret := c.t.options.Secret
 	if secret == nil {
 		return nil
 	}
 	mine := append([]byte(proofMagic), make([]byte, nonceBytes)...)
 	rand.Read(mine[len(proofMagic):]) // never fails
-	if dialled {
+	if dialed {
 		if _, err := c.Write(mine); err != nil {
 			return err
 		}
 	}
-	theirs, err := c.readNonce(dialled)
+	theirs, err := c.readNonce(dialed)
 	if err != nil {
 		return err
 	}
-	p := &proof{key: secret, out: fromDialler, in: toDialler}
-	if !dialled {
+	p := &proof{key: secret, out: fromDialer, in: toDialer}
+	if !dialed {
 		if _, err := c.Write(mine); err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func (c *conn) beginProof(dialled bool) error {
 }
 
 // readNonce reads the remote side's magic bytes and nonce, and returns both.
-func (c *conn) readNonce(dialled bool) ([]byte, error) {
+func (c *conn) readNonce(dialed bool) ([]byte, error) {
 	b := make([]byte, len(proofMagic)+nonceBytes)
 	first := b[:len(magic)]
 	if _, err := io.ReadFull(c, first); err != nil {
@@ -154,17 +154,17 @@ func (c *conn) readNonce(dialled bool) ([]byte, error) {
 	case string(first) == proofMagic:
 		_, err := io.ReadFull(c, b[len(first):])
 		return b, err
-	case string(first) == magic && dialled:
+	case string(first) == magic && dialed:
 		// The remote side has no secret, and has sent a handshake reply instead of a nonce.
-		a, err := readAnswer(io.MultiReader(bytes.NewReader(first), c))
+		a, err := readHelloReply(io.MultiReader(bytes.NewReader(first), c))
 		if err == nil && a.code != 0 {
-			err = &RefusedError{Addr: c.RemoteAddr().String(), Code: a.code, Text: a.text}
+			err = &RejectedError{Addr: c.RemoteAddr().String(), Code: a.code, Text: a.text}
 		}
-		return nil, cmp.Or(err, errNotProved)
+		return nil, cmp.Or(err, errWrongSecret)
 	case string(first) == magic:
-		return nil, errNotProved
-	case dialled:
-		return nil, &notAnAnswerError{first: [len(magic)]byte(first)}
+		return nil, errWrongSecret
+	case dialed:
+		return nil, &badReplyError{first: [len(magic)]byte(first)}
 	}
 	return nil, &notAPeerError{first: [len(magic)]byte(first)}
 }

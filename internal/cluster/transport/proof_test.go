@@ -27,7 +27,7 @@ func withSecret(fill byte) func(*Options) {
 
 func echo(_ context.Context, _ ring.NodeID, _ uint8, body []byte) ([]byte, error) { return body, nil }
 
-func TestSecret_NodesWithTheSameSecretTalk(t *testing.T) {
+func TestSecret_NodesWithTheSameSecretCanCommunicate(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1, withSecret(7))
 	z := startNode(t, b, 2, withSecret(7))
@@ -49,7 +49,7 @@ func TestSecret_NodesWithTheSameSecretTalk(t *testing.T) {
 	}
 }
 
-func TestSecret_WhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
+func TestSecret_MismatchRejectsEveryKindOfConnection(t *testing.T) {
 	for name, test := range map[string]struct{ dials, listens byte }{
 		"different secrets": {8, 7}, "only the listener has a secret": {0, 7}, "only the dialer has a secret": {7, 0},
 	} {
@@ -57,8 +57,8 @@ func TestSecret_WhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
 			b := newBook()
 			z := startNode(t, b, 2, withSecret(test.listens))
 			a := startNode(t, b, 1, withSecret(test.dials), func(o *Options) {
-				o.Refused = func(err *RefusedError) {
-					if err.Code != NotProved {
+				o.Rejected = func(err *RejectedError) {
+					if err.Code != WrongSecret {
 						t.Errorf("got the rejection %v from an unauthenticated node, want only WrongSecret", err)
 					}
 				}
@@ -82,7 +82,7 @@ func TestSecret_WhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
 }
 
 // Replaying the recorded bytes of an authenticated call on a new connection must fail.
-func TestSecret_ProofCannotBeRepeated(t *testing.T) {
+func TestSecret_HandshakeCannotBeReplayed(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withSecret(7))
 	a := startNode(t, b, 1, withSecret(7))
@@ -94,12 +94,12 @@ func TestSecret_ProofCannotBeRepeated(t *testing.T) {
 	again := dialRaw(t, z.Addr())
 	again.Write(tap.sent())
 	again.(*net.TCPConn).CloseWrite()
-	suite.Eventually(t, "the replay to be rejected", func() bool { return strings.Contains(z.logs.String(), errNotProved.Error()) })
+	suite.Eventually(t, "the replay to be rejected", func() bool { return strings.Contains(z.logs.String(), errWrongSecret.Error()) })
 }
 
 // An attacker between two nodes can disrupt a call, but cannot change its request, even with a
 // correct frame checksum.
-func TestSecret_CallCannotBeAlteredOnTheWay(t *testing.T) {
+func TestSecret_CallCannotBeAlteredInTransit(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withSecret(7))
 	a := startNode(t, b, 1, withSecret(7))
@@ -171,7 +171,7 @@ func newTap(t *testing.T, to string, change func([]byte) []byte) *tap {
 	return result
 }
 
-func TestSecret_FailuresOfAnAddressDelayIt(t *testing.T) {
+func TestSecret_FailedHandshakesThrottleTheAddress(t *testing.T) {
 	now := time.Unix(1000, 0)
 	f := failures{now: func() time.Time { return now }}
 	if f.delay("a") != 0 {
@@ -195,13 +195,13 @@ func TestSecret_FailuresOfAnAddressDelayIt(t *testing.T) {
 	if len(f.byHost) > maxFailures {
 		t.Errorf("%d addresses are tracked, want at most %d", len(f.byHost), maxFailures)
 	}
-	now = now.Add(failuresExpire)
+	now = now.Add(failureTTL)
 	if f.delay("a") != 0 {
 		t.Errorf("delay() after the failures expired = %v, want 0", f.delay("a"))
 	}
 }
 
-func TestSecret_IsKeptInAFile(t *testing.T) {
+func TestSecret_FileIsCreatedOnceAndValidated(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
 	for i, want := range []bool{true, false} {
 		if created, err := CreateSecret(path); err != nil || created != want {

@@ -13,7 +13,7 @@ import (
 // This test applies random sequences of operations to a queue and to a simple model. The queue must
 // return exactly the bytes that were added, accept a frame only if it fits the limits, and keep its
 // accounting in step with the model.
-func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
+func TestQueue_PreservesFramesAndEnforcesItsLimit(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		const limit = 3 * chunkSize
 		q := queue{wake: make(chan struct{}, 1)}
@@ -133,7 +133,7 @@ func TestQueue_LargeFramesThatAreNotCopiedHaveALimitToo(t *testing.T) {
 	}
 }
 
-func TestQueue_GivesBackTheMemoryOfABurst(t *testing.T) {
+func TestQueue_ReleasesMemoryAfterABurst(t *testing.T) {
 	q := queue{wake: make(chan struct{}, 1)}
 	q.start(64 << 20)
 	frame := make([]byte, 1<<20)

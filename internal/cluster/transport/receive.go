@@ -38,7 +38,7 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	defer t.options.Handler.PeerDown(p.node)
 	in.setUp(true)
 	defer in.setUp(false)
-	if err := c.sendAnswer(h); err != nil {
+	if err := c.sendHelloReply(h); err != nil {
 		return err
 	}
 	timeutil.Signal(p.dialNow)

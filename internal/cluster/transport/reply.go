@@ -27,7 +27,7 @@ func (c *conn) sendReply(body []byte, err error) error {
 }
 
 // awaitReply reads the reply, skipping any keepalives before it. The caller owns the returned body.
-func (c *conn) awaitReply(from answer) ([]byte, error) {
+func (c *conn) awaitReply(from helloReply) ([]byte, error) {
 	frames := c.frames(c.t.limits.CallBytes+1+tagBytes, c.t.limits.Idle)
 	for {
 		frame, err := frames.next()

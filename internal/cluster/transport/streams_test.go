@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
+func TestCall_ReturnsTheRemoteHandlersReplyOrError(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
@@ -41,7 +41,7 @@ func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
 	suite.Eventually(t, "the connections to be closed", func() bool { return z.accepted() == 0 })
 }
 
-func TestCall_NonMemberMayCallAndNothingElse(t *testing.T) {
+func TestCall_NonMemberMayOnlyMakeSmallCalls(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	z.calls(func(_ context.Context, from ring.NodeID, _ uint8, body []byte) ([]byte, error) {
@@ -55,12 +55,12 @@ func TestCall_NonMemberMayCallAndNothingElse(t *testing.T) {
 		t.Error("Call() by a non-member with a 65 KiB request succeeded, want an error")
 	}
 	err := a.SendSnapshot(t.Context(), z.id, nil, 0, strings.NewReader(""), nil)
-	if refused := (*RefusedError)(nil); !errors.As(err, &refused) || refused.Code != BadRequest {
+	if rejected := (*RejectedError)(nil); !errors.As(err, &rejected) || rejected.Code != BadRequest {
 		t.Errorf("SendSnapshot() by a non-member = %v, want a BadRequest rejection", err)
 	}
 }
 
-func TestCall_EndsWithItsContextOnBothSides(t *testing.T) {
+func TestCall_CancellationReachesBothSides(t *testing.T) {
 	b := newBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive = 5 * time.Millisecond })
 	a := startNode(t, b, 1, quick)
@@ -110,7 +110,7 @@ func (p *pattern) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestSnapshot_ArrivesWhole(t *testing.T) {
+func TestSnapshot_ArrivesIntact(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
@@ -139,7 +139,7 @@ func TestSnapshot_ArrivesWhole(t *testing.T) {
 	}
 }
 
-func TestSnapshot_ReceiversErrorEndsASnapshotEarly(t *testing.T) {
+func TestSnapshot_ReceiverErrorAbortsTheTransfer(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
@@ -154,7 +154,7 @@ func TestSnapshot_ReceiversErrorEndsASnapshotEarly(t *testing.T) {
 	}
 }
 
-func TestSnapshot_ThatBreaksOffIsNeverTakenForComplete(t *testing.T) {
+func TestSnapshot_InterruptedTransferFailsOnBothSides(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
@@ -194,7 +194,7 @@ type cancelReader struct{ cancel func() }
 
 func (c cancelReader) Read([]byte) (int, error) { c.cancel(); return 0, io.EOF }
 
-func TestSnapshot_FramesFlowWhileASnapshotIsUnderWay(t *testing.T) {
+func TestSnapshot_StalledTransferDoesNotBlockFrames(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)

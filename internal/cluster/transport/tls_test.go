@@ -129,7 +129,7 @@ func TestTLS_EverythingWorksOverTLS(t *testing.T) {
 	}
 }
 
-func TestTLS_NodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
+func TestTLS_UntrustedNodesAreRejectedInBothDirections(t *testing.T) {
 	ca := newAuthority(t)
 	b := newBook()
 	z := startNode(t, b, 2, withTLS(load(t, ca.issue(t, t.TempDir(), bothUsages...))))
@@ -205,7 +205,7 @@ func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 	}
 }
 
-func TestTLS_WithoutCertificatesOfBothSidesIsNotAccepted(t *testing.T) {
+func TestTLS_ConfigurationMustBeMutual(t *testing.T) {
 	files := newAuthority(t).issue(t, t.TempDir())
 	files.ClientCA = ""
 	own := load(t, files)
@@ -218,7 +218,7 @@ func TestTLS_WithoutCertificatesOfBothSidesIsNotAccepted(t *testing.T) {
 	}
 }
 
-func TestTLS_SlowTLSHandshakesAreCutOff(t *testing.T) {
+func TestTLS_SlowHandshakeTimesOut(t *testing.T) {
 	ca := newAuthority(t)
 	z := startNode(t, newBook(), 2, withTLS(load(t, ca.issue(t, t.TempDir()))), withLimits(func(l *Limits) { l.Handshake = 50 * time.Millisecond }))
 	c := dialRaw(t, z.Addr())

@@ -111,7 +111,7 @@ type Options struct {
 	Greeting      func() []byte
 	CheckGreeting func(node ring.NodeID, boot uint64, frame []byte) error
 	// Rejected, if not nil, is called when another node rejects a connection from this node.
-	Refused func(err *RefusedError)
+	Rejected func(err *RejectedError)
 	// WrongCluster, if not nil, is called when a node from another cluster dials this address
 	// expecting to find one of its own members.
 	WrongCluster func(cluster, expected ring.NodeID)

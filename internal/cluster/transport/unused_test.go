@@ -30,7 +30,7 @@ func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 
 // A node stops redialing a dead peer once it has no frames for it, and starts again when the next
 // frame is sent.
-func TestUnused_DeadPeerIsDialledOnlyForAFrame(t *testing.T) {
+func TestUnused_DeadPeerIsDialedOnlyWhenAFrameIsQueued(t *testing.T) {
 	b := newBook()
 	var lastAttempt atomic.Pointer[time.Time]
 	a := startNode(t, b, 1, withLimits(soonUnused), func(o *Options) {

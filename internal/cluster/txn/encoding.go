@@ -65,7 +65,7 @@ func Decode(b []byte) (m Message, err error) {
 }
 
 // Append appends the encoded reply to dst and returns the extended slice.
-func (a *Answer) Append(dst []byte) []byte {
+func (a *Reply) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(a.Verdict), a.Index, a.Before.Epoch, a.Before.Counter)
 	dst = varint.Append(dst, a.Pending.Epoch, a.Pending.Counter)
 	dst = appendPartitions(dst, a.Participants)
@@ -77,9 +77,9 @@ func (a *Answer) Append(dst []byte) []byte {
 }
 
 // DecodeReply decodes a reply that was encoded by Reply.Append.
-func DecodeAnswer(b []byte) (Answer, error) {
+func DecodeReply(b []byte) (Reply, error) {
 	r := exchange.NewReader(b)
-	a := Answer{
+	a := Reply{
 		Verdict:      Verdict(r.AtMost(uint64(verdicts - 1))),
 		Index:        r.Number(),
 		Before:       readID(r),
@@ -90,7 +90,7 @@ func DecodeAnswer(b []byte) (Answer, error) {
 		a.Shared = append(a.Shared, readID(r))
 	}
 	if r.Err() != nil || r.More() {
-		return Answer{}, ErrMalformed
+		return Reply{}, ErrMalformed
 	}
 	return a, nil
 }

@@ -92,7 +92,7 @@ func (v Verdict) String() string {
 }
 
 // Reply holds a partition's verdict on a message, along with the partition's transaction state.
-type Answer struct {
+type Reply struct {
 	Verdict Verdict
 	Index   uint64 // the message's index in the partition's log
 	// Before is the highest ID that the partition had seen before this message. A Fence counts as

@@ -12,7 +12,7 @@ var messages = []Message{
 	&Fence{Epoch: 5},
 }
 
-var answer = Answer{Verdict: Repeated, Index: 7, Before: ID{2, 0}, Pending: ID{1, 5}, Participants: []int{1, 2}, Shared: []ID{{1, 3}, {1, 4}}}
+var sampleReply = Reply{Verdict: Repeated, Index: 7, Before: ID{2, 0}, Pending: ID{1, 5}, Participants: []int{1, 2}, Shared: []ID{{1, 3}, {1, 4}}}
 
 func TestDecode_ReturnsWhatWasEncoded(t *testing.T) {
 	for _, m := range messages {
@@ -20,12 +20,12 @@ func TestDecode_ReturnsWhatWasEncoded(t *testing.T) {
 			t.Errorf("round trip of %+v = %+v, %v, want the original message", m, got, err)
 		}
 	}
-	if got, err := DecodeAnswer(answer.Append(nil)); err != nil || !reflect.DeepEqual(got, answer) {
-		t.Errorf("round trip of %+v = %+v, %v, want the original reply", answer, got, err)
+	if got, err := DecodeReply(sampleReply.Append(nil)); err != nil || !reflect.DeepEqual(got, sampleReply) {
+		t.Errorf("round trip of %+v = %+v, %v, want the original reply", sampleReply, got, err)
 	}
 }
 
-func TestDecode_RefusesWhatIsCutOff(t *testing.T) {
+func TestDecode_RejectsTruncatedInput(t *testing.T) {
 	// Skip the first message. Its body has no length prefix, so a truncated body cannot be
 	// detected.
 	for _, m := range messages[1:] {
@@ -36,9 +36,9 @@ func TestDecode_RefusesWhatIsCutOff(t *testing.T) {
 			}
 		}
 	}
-	whole := answer.Append(nil)
+	whole := sampleReply.Append(nil)
 	for n := range whole {
-		if got, err := DecodeAnswer(whole[:n]); err == nil {
+		if got, err := DecodeReply(whole[:n]); err == nil {
 			t.Errorf("DecodeReply() of the first %d bytes = %+v, want an error", n, got)
 		}
 	}
@@ -48,15 +48,15 @@ func FuzzDecode(f *testing.F) {
 	for _, m := range messages {
 		f.Add(m.Append(nil))
 	}
-	f.Add(answer.Append(nil))
+	f.Add(sampleReply.Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m, err := Decode(b); err == nil {
 			if again, err := Decode(m.Append(nil)); err != nil || !reflect.DeepEqual(again, m) {
 				t.Errorf("round trip of %+v = %+v, %v, want the original message", m, again, err)
 			}
 		}
-		if a, err := DecodeAnswer(b); err == nil {
-			if again, err := DecodeAnswer(a.Append(nil)); err != nil || !reflect.DeepEqual(again, a) {
+		if a, err := DecodeReply(b); err == nil {
+			if again, err := DecodeReply(a.Append(nil)); err != nil || !reflect.DeepEqual(again, a) {
 				t.Errorf("round trip of %+v = %+v, %v, want the original reply", a, again, err)
 			}
 		}

@@ -61,20 +61,20 @@ func aclCommands() []*command.Spec {
 			},
 			{
 				Name: "load", Like: "users",
-				Role: command.RoleRefused, Traits: command.NeedsNode,
+				Role: command.RoleRejected, Traits: command.NeedsNode,
 				Summary: "Replaces all users with those defined in the users file.",
 			},
 			{
 				Name: "setuser", Flags: admin,
 				Complexity: "O(1)", Syntax: "username [rule...]",
 				Tips: tipsAllNodesSucceed,
-				Role: command.RoleRefused, Traits: command.NeedsNode, Tag: command.TagACLSetUser,
+				Role: command.RoleRejected, Traits: command.NeedsNode, Tag: command.TagACLSetUser,
 				Summary: "Creates or modifies a user on all nodes of the cluster.",
 			},
 			{
 				Name: "save", Flags: admin, Complexity: "O(1)",
 				Tips:  tipsAllNodesSucceed,
-				Scope: command.ScopeNode, Role: command.RoleRefused, Traits: command.NeedsNode,
+				Scope: command.ScopeNode, Role: command.RoleRejected, Traits: command.NeedsNode,
 				Summary: "Writes all users to the users file. Changes to users are persisted even " +
 					"without this command.",
 			},

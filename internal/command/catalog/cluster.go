@@ -18,7 +18,7 @@ func clusterCommands() []*command.Spec {
 			Categories: "keyspace", Since: "9.1.0",
 			Complexity: "O(1) per call, O(N) to iterate over all keys",
 			Syntax:     "cursor [MATCH pattern] [COUNT count:integer] [TYPE type] [SLOT slot:integer]",
-			Scope:      command.ScopeCluster, Role: command.RoleRefused, Tag: command.TagClusterScan,
+			Scope:      command.ScopeCluster, Role: command.RoleRejected, Tag: command.TagClusterScan,
 			Summary: "Iterates over the keys of the whole cluster. Each cursor contains a hash tag that " +
 				"routes it to the right node.",
 			Tips: "nondeterministic_output request_policy:special response_policy:special",
@@ -106,14 +106,14 @@ func clusterSubcommands() []*command.Spec {
 			Name: "countkeysinslot", Flags: command.FlagNoScript,
 			Complexity: "O(N), where N is the number of keys in the partition",
 			Syntax:     "slot:integer",
-			Role:       command.RoleRefused, Access: command.AccessRead, Tag: command.TagCountKeysInSlot,
+			Role:       command.RoleRejected, Access: command.AccessRead, Tag: command.TagCountKeysInSlot,
 			Summary: "Returns the number of keys in a slot on this node.",
 		},
 		{
 			Name: "getkeysinslot", Flags: command.FlagNoScript,
 			Complexity: "O(N), where N is the number of keys in the partition",
 			Syntax:     "slot:integer count", Tips: tipsAnyOutput,
-			Role: command.RoleRefused, Access: command.AccessRead, Tag: command.TagGetKeysInSlot,
+			Role: command.RoleRejected, Access: command.AccessRead, Tag: command.TagGetKeysInSlot,
 			Summary: "Returns the names of keys in a slot on this node.",
 		},
 		{
@@ -121,7 +121,7 @@ func clusterSubcommands() []*command.Spec {
 			Complexity: "O(N), where N is the number of keys in the partitions that contain the slots",
 			Syntax: "filter:(orderby:(ORDERBY metric [LIMIT limit:integer] order:[ASC | DESC]) | " +
 				"slotsrange:(SLOTSRANGE start-slot:integer end-slot:integer))",
-			Scope: command.ScopeNode, Role: command.RoleRefused, Access: command.AccessRead,
+			Scope: command.ScopeNode, Role: command.RoleRejected, Access: command.AccessRead,
 			Traits: command.NeedsNode, Tag: command.TagSlotStats,
 			Summary: "Returns the number of keys (key-count) in each slot that this node leads.",
 			Tips:    "nondeterministic_output request_policy:all_shards",

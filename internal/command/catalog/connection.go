@@ -28,14 +28,14 @@ func connectionCommands() []*command.Spec {
 			Name: "auth", Tag: command.TagAuth, Flags: beforeLogin,
 			Since: "1.0.0", Complexity: "O(1), but password verification is deliberately slow",
 			Syntax: "[username] password",
-			Scope:  command.ScopeConnection, Role: command.RoleRefused, Access: command.AccessRead,
+			Scope:  command.ScopeConnection, Role: command.RoleRejected, Access: command.AccessRead,
 			Summary: "Authenticates the connection.",
 		},
 		{
 			Name: "hello", Tag: command.TagHello, Flags: beforeLogin,
 			Since:  "6.0.0",
 			Syntax: "arguments:[protover:integer [AUTH username password] [SETNAME clientname]]",
-			Scope:  command.ScopeConnection, Role: command.RoleRefused, Access: command.AccessRead,
+			Scope:  command.ScopeConnection, Role: command.RoleRejected, Access: command.AccessRead,
 			Summary: "Selects the protocol version, optionally authenticates, and returns information " +
 				"about the server.",
 		},
@@ -136,13 +136,13 @@ func clientSubcommands() []*command.Spec {
 			Name: "tracking", Since: "6.0.0", Complexity: "O(1)",
 			Syntax: "status:(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix]... " +
 				"[BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
-			Role: command.RoleRefused, Access: command.AccessRead,
+			Role: command.RoleRejected, Access: command.AccessRead,
 			Summary: "Enables or disables invalidation messages for client-side caching, which are sent " +
 				"when a key that the client has read changes.",
 		},
 		{
 			Name: "caching", Since: "6.0.0", Complexity: "O(1)", Syntax: "mode:(YES | NO)",
-			Role: command.RoleRefused, Access: command.AccessRead, Tag: command.TagClientCaching,
+			Role: command.RoleRejected, Access: command.AccessRead, Tag: command.TagClientCaching,
 			Summary: "Specifies whether the client will cache the keys that its next command reads.",
 		},
 		{
@@ -173,7 +173,7 @@ func clientSubcommands() []*command.Spec {
 		{
 			Name: "reply", Since: "3.2.0",
 			Complexity: "O(1)", Syntax: "action:(ON | OFF | SKIP)",
-			Role: command.RoleRefused, Access: command.AccessRead, Tag: command.TagClientReply,
+			Role: command.RoleRejected, Access: command.AccessRead, Tag: command.TagClientReply,
 			Summary: "Turns replies to this client on or off. Messages from subscribed channels are " +
 				"always delivered.",
 		},

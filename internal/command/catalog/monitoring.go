@@ -24,7 +24,7 @@ func monitoringCommands() []*command.Spec {
 		},
 		{
 			Name: "monitor", Flags: admin, Since: "1.0.0", Complexity: "O(1)",
-			Scope: command.ScopeNode, Role: command.RoleRefused, Tag: command.TagMonitor,
+			Scope: command.ScopeNode, Role: command.RoleRejected, Tag: command.TagMonitor,
 			Summary: "Streams every command that RESP clients execute on this node.",
 		},
 		{

@@ -53,7 +53,7 @@ func scriptCommands() []*command.Spec {
 		},
 		{
 			Name: "function", Since: "7.0.0", SubFlags: command.FlagNoScript,
-			Scope: command.ScopeCluster, Role: command.RoleRefused,
+			Scope: command.ScopeCluster, Role: command.RoleRejected,
 			Summary: "Commands for managing function libraries, which are shared by all nodes of a cluster.",
 			Subs:    functionSubcommands(),
 		},
@@ -189,6 +189,6 @@ func keysAfterCount(step int) func(args [][]byte) []int {
 		if !ok || n < 0 || n > int64((len(args)-at-1)/step) {
 			return nil
 		}
-		return command.KeyPlaces(at+1, int(n), step)
+		return command.KeyPositions(at+1, int(n), step)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestSyntax_BecomesArguments(t *testing.T) {
+func TestSyntax_ParsesAndPrintsArguments(t *testing.T) {
 	token := func(word string) Arg {
 		return Arg{Name: strings.ToLower(word), Type: Token, Token: word}
 	}
@@ -43,7 +43,7 @@ func TestSyntax_BecomesArguments(t *testing.T) {
 	}
 }
 
-func TestSyntax_FaultySyntaxIsRefused(t *testing.T) {
+func TestSyntax_RejectsMalformedInput(t *testing.T) {
 	for _, syntax := range []string{"[key", "key]", "(a", "a | b", "[]", "[a |]", "[a | ]", "()", ":", "key :", ")"} {
 		if args, err := Parse(syntax); err == nil {
 			t.Errorf("Parse(%q) = %+v, want an error", syntax, args)

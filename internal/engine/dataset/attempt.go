@@ -12,7 +12,7 @@ import (
 //
 // It returns the waiter that reserved an element for r, or nil. The caller must call Leave for that
 // waiter once r has been executed; see keyqueue.Queues.Arrived.
-func NoteAttempt(queues *keyqueue.Queues, r *request.Request) *keyqueue.Waiter {
+func RecordAttempt(queues *keyqueue.Queues, r *request.Request) *keyqueue.Waiter {
 	if !r.Native || r.Form != request.Single || r.Commands[0].Spec.Wait == nil || r.QueuedHere || queues.Empty() {
 		return nil
 	}

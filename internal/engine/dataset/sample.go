@@ -48,7 +48,7 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 	if bundled {
 		weight = keys
 	}
-	d.Node.SplitMeter().NoteRequest(&s.sampler, s.span, weight)
+	d.Node.SplitMeter().RecordRequest(&s.sampler, s.span, weight)
 	s.chosen = false
 	s.span = crosspartition.Span{}
 }

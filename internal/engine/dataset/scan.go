@@ -88,20 +88,20 @@ func (d *Dataset) Scan(only *store.Filter, cursor uint64, limit int, includes fu
 func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry),
 	scanPartition func(cursor uint64, limit int, visit func(*store.Entry)) uint64,
 ) uint64 {
-	const mostPartitions = 256 // bounds the number of empty partitions per call
-	mostSkipped := only.Skipped + store.MaxSkipped
+	const maxPartitions = 256 // bounds the number of empty partitions per call
+	maxSkipped := only.Skipped + store.MaxSkipped
 	var visited, keyBytes int
 	counted := func(entry *store.Entry) {
 		visited++
 		keyBytes += len(entry.Key)
 		visit(entry)
 	}
-	for range mostPartitions {
+	for range maxPartitions {
 		if request.CursorPartition(cursor) >= len(d.Present()) {
 			return 0
 		}
 		cursor = scanPartition(cursor, limit-visited, counted)
-		enough := visited >= limit || keyBytes >= store.MaxScannedKeyBytes || only.Skipped >= mostSkipped
+		enough := visited >= limit || keyBytes >= store.MaxScannedKeyBytes || only.Skipped >= maxSkipped
 		if cursor == 0 || cursor&innerMask != 0 || enough {
 			break
 		}

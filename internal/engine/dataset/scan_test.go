@@ -32,7 +32,7 @@ func twinTables(t *testing.T, n int) (a, b *store.Table) {
 
 // A scan starts on one replica and continues with the same cursor on another. It must return every
 // key, and may return twice only the keys that it had already seen on the first replica.
-func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
+func TestScan_MissesNoKeysWhenSwitchingReplicas(t *testing.T) {
 	const n = 2000
 	a, b := twinTables(t, n)
 	for tagOf(a) == tagOf(b) { // happens once in 8,192 runs

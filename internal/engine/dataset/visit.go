@@ -22,11 +22,11 @@ type visit struct {
 // A request can have millions of keys and must not block all writes while they are looked up, so
 // VisitKeys briefly releases the locks after every command.KeysPerLock keys. If a writer modifies a
 // key during such a pause, visitKey is called for that key again, with changed set to true.
-func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte, look func(i int, changed bool)) {
+func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte, visitKey func(i int, changed bool)) {
 	if n <= command.KeysPerLock {
 		locks.Lock()
 		for i := range n {
-			look(i, false)
+			visitKey(i, false)
 		}
 		return
 	}
@@ -41,23 +41,23 @@ func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte,
 
 	locks.Lock()
 	resets := locks.resets()
-	looks := 0
+	visited := 0
 	for _, i := range v.numbers {
-		look(i, false)
-		looks++
-		if looks%command.KeysPerLock != 0 {
+		visitKey(i, false)
+		visited++
+		if visited%command.KeysPerLock != 0 {
 			continue
 		}
 		locks.Pause()
 		for i := range v.takeChanged() {
-			look(i, true)
+			visitKey(i, true)
 		}
 	}
 	// A flush does not report the keys that it removes, so all keys must be visited again. This
 	// pass does not pause, because repeated flushes could otherwise keep it from ever finishing.
 	if locks.resets() != resets {
 		for _, i := range v.numbers {
-			look(i, true)
+			visitKey(i, true)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func (v *visit) takeChanged() map[int]bool {
 
 // RecordChange informs any running VisitKeys calls that key was modified. It must be called after
 // every change to a key, while the key's stripe is still locked; see store.Observer.
-func (d *Dataset) NoteChange(key []byte) {
+func (d *Dataset) RecordChange(key []byte) {
 	d.visits.Range(func(each, _ any) bool {
 		v := each.(*visit)
 		if i, ok := v.numbers[string(key)]; ok {

@@ -33,7 +33,7 @@ func (s *Proposer) Write(r *request.Request, at *dataset.Route, out *request.Rep
 		w.end(out, err)
 		return false
 	}
-	w.waiter = dataset.NoteAttempt(w.queues, r)
+	w.waiter = dataset.RecordAttempt(w.queues, r)
 	s.unflushed = true
 	w.partDone()
 	return true
@@ -46,7 +46,7 @@ func (w *write) propose(now int64) error {
 	parts := w.parts
 	w.deferReply()
 	w.concurrent = len(parts) > 1
-	w.missing.Store(int32(len(parts)) + 1)
+	w.outstanding.Store(int32(len(parts)) + 1)
 	for i := range parts {
 		_, err := w.data.Commit(&dataset.Submission{Now: now, Parts: parts[i : i+1]})
 		switch {

@@ -12,7 +12,7 @@ import (
 
 // recordOpResult handles the result of a native op. The reply to a single op is written directly to
 // the output, whereas the results of a WRITEBATCH are buffered until writeBatch.
-func (w *write) takeOpResult(it *item, r *command.Result) {
+func (w *write) recordOpResult(it *item, r *command.Result) {
 	it.status = r.Status
 	it.version = r.Version
 	if restores(it.code, it.flag) {

@@ -42,7 +42,7 @@ type changeLogReader struct {
 // History validates a native HISTORY request and returns a function that executes it. The caller
 // must call that function, which blocks until the reply is complete.
 func (s *Feeds) History(q *request.Query, client request.Client) (run func(*request.Reply) error, err error) {
-	p, err := numbered(s.data, q.ChangeLog.Partition)
+	p, err := partitionByNumber(s.data, q.ChangeLog.Partition)
 	if err != nil {
 		return nil, err
 	}
@@ -112,14 +112,14 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 	piece.Data, err = h.pieceOf(all)
 	if err != nil {
 		if err != errSegmentBusy {
-			large.drop(key)
+			large.remove(key)
 		}
 		return piece, err
 	}
 	if h.Offset+uint64(len(piece.Data)) < piece.Size {
-		large.keep(key, all)
+		large.add(key, all)
 	} else if h.Offset > 0 {
-		large.drop(key)
+		large.remove(key)
 	}
 	return piece, nil
 }
@@ -284,7 +284,7 @@ func (h *changeLogReader) confirm() (complete int64, err error) {
 	// A cross-partition transaction is acknowledged before it is applied, so wait for any that is
 	// pending.
 	if h.partition.Locks() != nil {
-		err = h.data.AwaitBatches(h.partition.Pending())
+		err = h.data.AwaitBatches(h.partition.Prepared())
 	}
 	return complete, err
 }

@@ -16,8 +16,8 @@ import (
 const (
 	// A search request reads at most maxSearchPages pages, and stops early once it has found
 	// maxFoundBytes of ops.
-	searchedPages = 64
-	foundBytes    = 256 << 10
+	maxSearchPages = 64
+	maxFoundBytes  = 256 << 10
 )
 
 // errNoBase is shared and must not be modified.
@@ -51,7 +51,7 @@ func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 // continueSearch reads the pages that follow the first page of a search, and appends their matching
 // records to page.
 func (h *changeLogReader) continueSearch(page *changelog.Page) {
-	for left := searchedPages; ; left-- {
+	for left := maxSearchPages; ; left-- {
 		if h.flags&wire.HistoryEvents != 0 {
 			page.KeepEvents()
 		}
@@ -67,7 +67,7 @@ func (h *changeLogReader) continueSearch(page *changelog.Page) {
 		page.Records = append(page.Records, next.Records...)
 		// The timeline history does not cover the appended pages, so the client must request it
 		// separately.
-		page.Lineage = nil
+		page.Timelines = nil
 	}
 }
 
@@ -80,5 +80,5 @@ func isFull(page *changelog.Page) bool {
 		}
 		size += len(page.Records[i].Ops)
 	}
-	return size >= foundBytes
+	return size >= maxFoundBytes
 }

@@ -14,8 +14,8 @@ const (
 	// large record.
 	filePieceBytes = 1 << 20
 	// pageCacheBytes limits the memory used by largePages. A single page is allowed to exceed it.
-	keptPagesBytes = 256 << 20
-	keptPageTime   = 10 * time.Second // how long a page stays cached after its last use
+	pageCacheBytes = 256 << 20
+	pageCacheTTL   = 10 * time.Second // how long a page stays cached after its last use
 )
 
 // An encodedPage is the complete content of a reply to HISTORY. It consists of start, which is in
@@ -56,8 +56,8 @@ func (p *encodedPage) pieceAt(offset uint64, buffer func() []byte) ([]byte, erro
 // built only once.
 type largePages struct {
 	mu    sync.Mutex
-	pages map[pageKey]*keptPage // guarded by mu
-	bytes int                   // guarded by mu
+	pages map[pageKey]*cachedPage // guarded by mu
+	bytes int                     // guarded by mu
 }
 
 type pageKey struct {
@@ -68,7 +68,7 @@ type pageKey struct {
 	segment   int // 1-based segment number, or 0 for the page itself
 }
 
-type keptPage struct {
+type cachedPage struct {
 	encoded *encodedPage
 	expiry  *time.Timer
 }
@@ -82,22 +82,22 @@ func (l *largePages) find(key pageKey) *encodedPage {
 	if page == nil {
 		return nil
 	}
-	page.expiry.Reset(keptPageTime)
+	page.expiry.Reset(pageCacheTTL)
 	return page.encoded
 }
 
 // add caches a page and reports whether it did so. It does nothing if the key is already cached or
 // the page would exceed pageCacheBytes.
-func (l *largePages) keep(key pageKey, encoded *encodedPage) (kept bool) {
+func (l *largePages) add(key pageKey, encoded *encodedPage) (kept bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pages[key] != nil || (l.bytes > 0 && l.bytes+len(encoded.start) > keptPagesBytes) {
+	if l.pages[key] != nil || (l.bytes > 0 && l.bytes+len(encoded.start) > pageCacheBytes) {
 		return false
 	}
 	if l.pages == nil {
-		l.pages = map[pageKey]*keptPage{}
+		l.pages = map[pageKey]*cachedPage{}
 	}
-	l.pages[key] = &keptPage{encoded, time.AfterFunc(keptPageTime, func() { l.drop(key) })}
+	l.pages[key] = &cachedPage{encoded, time.AfterFunc(pageCacheTTL, func() { l.remove(key) })}
 	l.bytes += len(encoded.start)
 	return true
 }
@@ -115,7 +115,7 @@ func (l *largePages) hasCharges() bool {
 	return false
 }
 
-func (l *largePages) drop(key pageKey) {
+func (l *largePages) remove(key pageKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if page := l.pages[key]; page != nil {

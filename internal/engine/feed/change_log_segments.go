@@ -49,9 +49,9 @@ type segment struct {
 func (h *changeLogReader) segmentsOf(r *changelog.Record) (all []segment, err error) {
 	var size uint64
 	for at := (opsCursor{time: r.Time}); at.offset < r.Unread.Size(); {
-		h.turn <- struct{}{}
+		h.convertSem <- struct{}{}
 		commands, next, err := h.convert(r.Unread, at)
-		<-h.turn
+		<-h.convertSem
 		if err != nil {
 			return nil, err
 		}
@@ -78,8 +78,8 @@ func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, 
 	key.segment = i + 1
 	isLastPiece := s.end-offset <= changeLogPieceBytes
 
-	h.turn <- struct{}{}
-	defer func() { <-h.turn }()
+	h.convertSem <- struct{}{}
+	defer func() { <-h.convertSem }()
 	converted := h.large.find(key)
 	if converted == nil {
 		commands, _, err := h.convert(page.rest, s.from)
@@ -87,24 +87,24 @@ func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, 
 			return nil, err
 		}
 		if uint64(len(commands)) != s.end-s.start {
-			return nil, changelog.ErrDamaged
+			return nil, changelog.ErrCorrupt
 		}
 		converted = &encodedPage{start: commands}
 		if !isLastPiece {
-			h.keepSegment(key, converted)
+			h.cacheSegment(key, converted)
 		}
 	}
 	if isLastPiece {
-		h.large.drop(key)
+		h.large.remove(key)
 	}
 	return converted.pieceAt(offset-s.start, h.fileBuffer)
 }
 
 // cacheSegment caches a segment's commands for the pieces that follow, if there is enough memory.
-func (h *changeLogReader) keepSegment(key pageKey, converted *encodedPage) {
+func (h *changeLogReader) cacheSegment(key pageKey, converted *encodedPage) {
 	memory := &charge{reader: h}
 	converted.release = memory.release
-	if memory.growTo(len(converted.start)) == nil && !h.large.keep(key, converted) {
+	if memory.growTo(len(converted.start)) == nil && !h.large.add(key, converted) {
 		memory.release()
 	}
 }

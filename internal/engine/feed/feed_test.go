@@ -103,7 +103,7 @@ func TestWatch_ReturnsEachChangeOfItsKeyOnce(t *testing.T) {
 	})
 }
 
-func TestWatch_WaitsUntilAChangeOrADrain(t *testing.T) {
+func TestWatch_WaitsForChangeOrShutdown(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
 		q := f.begin(t, "k")
 		time.AfterFunc(2*time.Second, func() { enginetest.Write(t, f.data, "SET k 1") })
@@ -113,7 +113,7 @@ func TestWatch_WaitsUntilAChangeOrADrain(t *testing.T) {
 	})
 }
 
-func TestWatch_RefusesAPositionWhoseChangesWereNotKept(t *testing.T) {
+func TestWatch_RejectsCompactedPosition(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
 		enginetest.Write(t, f.data, "SET k 1")
 		_, version := enginetest.Lookup(f.data, "k")
@@ -157,7 +157,7 @@ func (f fixture) history(p *partition.Partition, after uint64) (changelog.Page, 
 	return changelog.DecodePage(piece.Data)
 }
 
-func TestHistory_TakesALargeReplyFromThePool(t *testing.T) {
+func TestHistory_UsesPooledBufferForLargeReply(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
 		enginetest.Write(t, f.data, "SET k 1")
 		_, before := enginetest.Lookup(f.data, "k")

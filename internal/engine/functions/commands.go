@@ -74,7 +74,7 @@ func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 		switch {
 		case at < 0:
 			return append(all, added), nil
-		case !replace && !f.repeats(all[at], added):
+		case !replace && !f.isDuplicate(all[at], added):
 			return nil, resp.Errf("Library '%s' already exists", loaded.Name)
 		}
 		all[at] = added
@@ -90,7 +90,7 @@ func (l library) sameName(other library) bool { return l.Name == other.Name }
 
 // isDuplicate reports whether the client has probably already added this library through another
 // node.
-func (f access) repeats(present, added library) bool {
+func (f access) isDuplicate(present, added library) bool {
 	return f.ToEachNode && bytes.Equal(present.source.Code, added.source.Code)
 }
 
@@ -111,7 +111,7 @@ func functionDelete(ctx context.Context, f access, w *resp.Writer, args [][]byte
 func functionFlush(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
 	switch {
 	case len(args) > 3:
-		return functionArguments(args)
+		return wrongArgumentsError(args)
 	case len(args) == 3 && !resp.EqualFold(args[2], "async") && !resp.EqualFold(args[2], "sync"):
 		return resp.Err("FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
@@ -122,7 +122,7 @@ func functionFlush(ctx context.Context, f access, w *resp.Writer, args [][]byte)
 	return err
 }
 
-func functionArguments(args [][]byte) error {
+func wrongArgumentsError(args [][]byte) error {
 	return resp.Errf("unknown subcommand or wrong number of arguments for '%s'. Try FUNCTION HELP.", args[1])
 }
 
@@ -152,7 +152,7 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	}
 	switch {
 	case len(args) > 4:
-		return functionArguments(args)
+		return wrongArgumentsError(args)
 	case policy != "append" && policy != "flush" && policy != "replace":
 		return resp.Err("Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 	}
@@ -188,7 +188,7 @@ func (f access) restore(ctx context.Context, sources [][]byte, policy string) er
 			switch at := slices.IndexFunc(all, l.sameName); {
 			case at < 0:
 				all = append(all, l)
-			case policy == "replace", f.repeats(all[at], l):
+			case policy == "replace", f.isDuplicate(all[at], l):
 				all[at] = l
 			default:
 				return nil, resp.Errf("Library %s already exists", l.Name)

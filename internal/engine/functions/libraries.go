@@ -39,7 +39,7 @@ type Run struct {
 type Libraries struct {
 	o       Options
 	mu      sync.Mutex
-	present *librarySet // guarded by mu
+	current *librarySet // guarded by mu
 	charged int         // bytes charged for current; guarded by mu
 }
 
@@ -68,12 +68,12 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.present != nil && f.present.source == source {
-		return f.present, nil
+	if f.current != nil && f.current.source == source {
+		return f.current, nil
 	}
 	set := &librarySet{source: source, byName: map[string]*script.Function{}}
 	for _, l := range source.Clone() {
-		compiled := f.present.find(l)
+		compiled := f.current.find(l)
 		if compiled == nil {
 			var err error
 			if compiled, err = f.o.Scripts.ReloadLibrary(string(l.Code)); err != nil {
@@ -88,7 +88,7 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 	}
 	f.o.Buffers.Add(compiledBytes(set.all) - f.charged)
 	f.charged = compiledBytes(set.all)
-	f.present = set
+	f.current = set
 	f.o.Scripts.LibrariesChanged()
 	return set, nil
 }

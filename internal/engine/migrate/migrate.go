@@ -30,12 +30,12 @@ type Step func(run func(Keys) error) error
 
 // A Migration is a MIGRATE command in progress.
 type Migration struct {
-	step    Step
-	keys    []migrant
-	target  target
-	copy    bool
-	replace bool
-	refusal error // first error reply from the target
+	step     Step
+	keys     []migrant
+	target   target
+	copy     bool
+	replace  bool
+	replyErr error // first error reply from the target
 }
 
 // A migrant is a key that is being moved.
@@ -73,7 +73,7 @@ func New(c request.Command, n network.Network, step Step) (*Migration, error) {
 func (m *Migration) Run(ctx context.Context, w *resp.Writer) error {
 	found, err := m.move(ctx, m.keys)
 	m.target.close()
-	if err := cmp.Or(err, m.refusal); err != nil {
+	if err := cmp.Or(err, m.replyErr); err != nil {
 		return err
 	}
 	if found {

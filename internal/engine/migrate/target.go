@@ -56,7 +56,7 @@ func (t *target) write(p []byte) error {
 
 // connect dials the target, authenticates and selects the database, unless it is already connected.
 // An error reply from the target is returned in rejected, and an I/O error in err.
-func (t *target) connect(ctx context.Context) (refused, err error) {
+func (t *target) connect(ctx context.Context) (rejected, err error) {
 	if t.conn != nil {
 		return nil, nil
 	}
@@ -85,21 +85,21 @@ func (t *target) connect(ctx context.Context) (refused, err error) {
 		return nil, errMigrateWrite
 	}
 	for range requests {
-		refusal, err := t.answer()
+		replyErr, err := t.readReply()
 		if err != nil {
 			return nil, err
 		}
-		refused = cmp.Or(refused, refusal)
+		rejected = cmp.Or(rejected, replyErr)
 	}
-	return refused, nil
+	return rejected, nil
 }
 
 // readReply reads and discards one reply. An error reply from the target is returned in replyErr,
 // and an I/O error in err.
-func (t *target) answer() (refusal, err error) {
+func (t *target) readReply() (replyErr, err error) {
 	err = t.in.Skip()
-	if refused, ok := errors.AsType[resp.ServerError](err); ok {
-		return resp.Errf("Target instance replied with error: %s", refused), nil
+	if serverErr, ok := errors.AsType[resp.ServerError](err); ok {
+		return resp.Errf("Target instance replied with error: %s", serverErr), nil
 	}
 	if err != nil {
 		return nil, errMigrateRead
@@ -120,20 +120,20 @@ func (t *target) restore(ctx context.Context, keys []migrant, m *Migration) erro
 	if len(sent) == 0 {
 		return nil
 	}
-	refused, err := t.connect(ctx)
-	if err = cmp.Or(err, refused); err != nil {
+	rejected, err := t.connect(ctx)
+	if err = cmp.Or(err, rejected); err != nil {
 		return err
 	}
 	if t.write(w.Buf) != nil {
 		return errMigrateWrite
 	}
 	for _, k := range sent {
-		refusal, err := t.answer()
+		replyErr, err := t.readReply()
 		if err != nil {
 			return err
 		}
-		k.restored = refusal == nil
-		m.refusal = cmp.Or(m.refusal, refusal)
+		k.restored = replyErr == nil
+		m.replyErr = cmp.Or(m.replyErr, replyErr)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ var (
 //
 // A jobBatch is reused for many groups of jobs. The goroutine that serves a lane borrows one from
 // lanes.batches, and is its only user until it returns it.
-type batch struct {
+type jobBatch struct {
 	copySet
 	batchState
 	standalone standaloneCommitter
@@ -145,22 +145,22 @@ type committer interface {
 	resolveConflict(conflict error) error
 }
 
-func newBatch(e *Runner) *batch {
-	b := &batch{budget: bufferBudget{runner: e}}
+func newJobBatch(e *Runner) *jobBatch {
+	b := &jobBatch{budget: bufferBudget{runner: e}}
 	b.budget.account.Open(e.Buffers)
 	ws := newWorkspace(e, b, &b.budget)
 	b.init(ws)
-	b.standalone.batch = b
-	b.replicated.batch = b
-	b.cluster.batch = b
+	b.standalone.jobBatch = b
+	b.replicated.jobBatch = b
+	b.cluster.jobBatch = b
 	b.cluster.View = e.remote.NewView(&b.cluster)
 
 	in := &ws.scriptInput
-	in.Elsewhere = ws.memory.outsideLua
+	in.ExternalBytes = ws.memory.outsideLua
 	in.Log = e.Running.log
-	in.Stopped = func() error { return b.whyStopSince(b.scriptRun.Since) }
+	in.Stopped = func() error { return b.checkStopSince(b.scriptRun.Since) }
 	in.Elapsed = func() time.Duration {
-		ws.noteVaryingInput()
+		ws.recordVaryingInput()
 		return e.Running.elapsed()
 	}
 	return b
@@ -172,7 +172,7 @@ func newBatch(e *Runner) *batch {
 // finish.
 //
 // This is the only place where a job's source and committer are chosen.
-func (b *batch) execute() (ended int) {
+func (b *jobBatch) execute() (ended int) {
 	// Set the defaults, which clusterCommitter overrides.
 	b.reservations = b.runner.reservations
 	b.timeLimit = batchTime
@@ -189,15 +189,17 @@ func (b *batch) execute() (ended int) {
 
 // mayJoin is the default implementation of committer.mayJoin, for commits that can span any
 // partitions.
-func (b *batch) mayJoin(*job) bool { return true }
+func (b *jobBatch) mayJoin(*job) bool { return true }
 
 // hasFixedPartition is the implementation of committer.hasFixedPartition for a cluster. There, a
 // delayed attempt of a job without declared keys could end up in any partition.
-func (b *batch) hasFixedPartition(j *job) bool { return j.partition != nil || j.slot != request.NoSlot }
+func (b *jobBatch) hasFixedPartition(j *job) bool {
+	return j.partition != nil || j.slot != request.NoSlot
+}
 
 // runAttempts runs the leading jobs of b.taken until they commit, fail or are postponed. Like
 // execute, it returns the number of jobs whose replies are ready.
-func (b *batch) runAttempts(from copySource, c committer) (ended int) {
+func (b *jobBatch) runAttempts(from copySource, c committer) (ended int) {
 	b.source = from
 	b.ws.source = from
 	b.committer = c
@@ -223,7 +225,7 @@ func (b *batch) runAttempts(from copySource, c committer) (ended int) {
 
 // attemptAndCommit makes one attempt and tries to commit it. It returns errRunAgain or errPostponed
 // if the jobs must be retried. Any other result, including nil, is the final result of b.jobs.
-func (b *batch) attemptAndCommit() error {
+func (b *jobBatch) attemptAndCommit() error {
 	began := time.Now()
 	waited := b.cluster.Waited
 	n, again := b.attempt()
@@ -241,11 +243,11 @@ func (b *batch) attemptAndCommit() error {
 			b.extraTime() // called to determine b.isBulk
 		}
 		return b.committer.resolveConflict(err)
-	case request.LacksBuffers(err),
+	case request.IsBufferShortage(err),
 		isAny(err, wal.ErrTooLarge, wal.ErrNoSpace, standby.ErrReadOnly, memory.ErrLimit, remote.ErrValueTooLarge):
 		// A leader rejected the commit, either because of its size or because of the leader's own
 		// state.
-		return b.halve(err)
+		return b.retryWithHalf(err)
 	}
 	return err
 }
@@ -257,9 +259,9 @@ func isAny(err error, targets ...error) bool {
 
 // retryWithHalf handles a rejected commit by retrying with half as many jobs. Repeated halving
 // isolates the job that caused the rejection, so that only that job receives the error.
-func (b *batch) halve(refusal error) error {
+func (b *jobBatch) retryWithHalf(rejection error) error {
 	if len(b.jobs) <= 1 {
-		return refusal
+		return rejection
 	}
 	b.maxJobs = len(b.jobs) / 2
 	return errRunAgain
@@ -268,7 +270,7 @@ func (b *batch) halve(refusal error) error {
 // countConflict increments the conflict count of each job and returns the highest count. It returns
 // an error if the jobs must give up, because their reservation has expired or they have had too
 // many conflicts.
-func (b *batch) countConflict() (conflicts int, err error) {
+func (b *jobBatch) countConflict() (conflicts int, err error) {
 	if b.jobs[0].conflicts == 0 {
 		// A reservation that was made in advance (contention.go) must not fail the job by expiring.
 		b.releaseKeys()
@@ -295,7 +297,7 @@ func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64,
 		if err != nil && !j.outcome.isFinal() {
 			j.fail(err)
 		}
-		if j.outcome != outcomeRefused {
+		if j.outcome != outcomeRejected {
 			j.reportKeys(func(key []byte) uint64 { return indexOfWrite(jobs, outcomes, e.Partition(key)) })
 		}
 	}
@@ -304,7 +306,7 @@ func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64,
 // attempt runs up to b.maxJobs jobs sequentially, and returns the number n of jobs to commit. If
 // again is true, the copies contain partial writes from a job that failed or was postponed. The n
 // jobs cannot be committed in that case, and must run again on fresh copies.
-func (b *batch) attempt() (n int, again bool) {
+func (b *jobBatch) attempt() (n int, again bool) {
 	ws := b.ws
 	if !b.mayRunFirstJob() {
 		return 0, true
@@ -351,7 +353,7 @@ func (b *batch) attempt() (n int, again bool) {
 
 // rollBack discards the writes of j, which must be the only job of the attempt, but keeps its
 // reply. It returns false if the job must run again because an in-flight batch failed.
-func (b *batch) rollBack(j *job) bool {
+func (b *jobBatch) rollBack(j *job) bool {
 	// Wait for the in-flight batches, because the job may have modified their copies.
 	if !b.pipeline.drain() {
 		return false
@@ -362,7 +364,7 @@ func (b *batch) rollBack(j *job) bool {
 }
 
 // mayShareCommit reports whether b.taken[n] can be committed together with the jobs before it.
-func (b *batch) mayShareCommit(n int) bool {
+func (b *jobBatch) mayShareCommit(n int) bool {
 	j := b.taken[n]
 	switch {
 	case j.runsAlone(), j.request.IsReplay(), b.taken[0].request.IsReplay(), !b.committer.mayJoin(j):
@@ -373,11 +375,11 @@ func (b *batch) mayShareCommit(n int) bool {
 		// The earlier jobs have claimed memory, and this job must not fail on their account.
 		return false
 	}
-	return j.session == nil || !slices.ContainsFunc(b.taken[:n], j.repeats)
+	return j.session == nil || !slices.ContainsFunc(b.taken[:n], j.isSameRequest)
 }
 
 // runJob runs one job on the batch's copies and writes its reply.
-func (b *batch) runJob(j *job) error {
+func (b *jobBatch) runJob(j *job) error {
 	ws := b.ws
 	c := b.committer
 	ws.job = j
@@ -391,12 +393,12 @@ func (b *batch) runJob(j *job) error {
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
 	ws.jobState = jobState{}
 	ws.memory.received = 0
-	ws.memory.ofReader = !ws.userMayWrite()
+	ws.memory.readOnlyUser = !ws.userMayWrite()
 	ws.applier.SetCheckpoint(b)
 	b.jobBegan = time.Now()
 	b.waitedBefore = b.cluster.Waited
-	if b.runner.answerFromFirstPartition(j) {
-		return errEnded
+	if b.runner.replyFromFirstPartition(j) {
+		return errReplyWritten
 	}
 	if err := c.beginJob(j); err != nil {
 		return err
@@ -412,7 +414,7 @@ func (b *batch) runJob(j *job) error {
 	b.sample.End(b.runner.Dataset, &j.request.Request)
 	if ws.abortErr == nil && !endsAttempt(err) && ws.keyless.mayHaveRunElsewhere(j) {
 		// Return an error in either case, so that the job's writes are discarded.
-		return cmp.Or(b.runner.answerFromAnyPartition(j, errMayHaveRun), errEnded)
+		return cmp.Or(b.runner.replyFromAnyPartition(j, errMayHaveRun), errReplyWritten)
 	}
 	if err == nil {
 		err = ws.chargeReply(j)
@@ -434,11 +436,11 @@ func (b *batch) runJob(j *job) error {
 
 // runRequest is the default value of job.run. VEGA REPLAY, piggybacked commands and the steps of
 // MIGRATE use other functions.
-func (b *batch) runRequest() error { return b.ws.runRequest() }
+func (b *jobBatch) runRequest() error { return b.ws.runRequest() }
 
 // release gives up the batch's reservations and frees its copies, so that it can be returned to
 // lanes.batches.
-func (b *batch) release() {
+func (b *jobBatch) release() {
 	b.releaseKeys()
 	b.releasePartitions()
 	b.endBulk()

@@ -46,9 +46,9 @@ const (
 // A job earns time only by processing more stored data, so an endless loop is still aborted. It
 // earns no time if its user has read-only access, or if it blocks writes to other keys by listing
 // keys.
-func (b *batch) extraTime() time.Duration {
+func (b *jobBatch) extraTime() time.Duration {
 	j := b.taken[0]
-	if !b.leftLane || b.listed || j.listsKeys || !j.request.Rights().MayWrite() {
+	if !b.leftLane || b.listed || j.listsKeys || !j.request.Permissions().MayWrite() {
 		return 0
 	}
 	m := &b.ws.memory
@@ -73,7 +73,7 @@ func (b *batch) extraTime() time.Duration {
 // usually the lists of a work queue. The commit would fail anyway, so restarting saves most of a
 // run and a rejected commit. The next attempt reserves only the keys that have been discovered so
 // far.
-func (b *batch) restartEarly() bool {
+func (b *jobBatch) restartEarly() bool {
 	const firstKeys = 64
 	j := b.ws.job
 	if !b.isBulk || j.scope != Coordinated || j.conflicts > 0 || b.ws.writes == 0 {
@@ -89,7 +89,7 @@ func (b *batch) restartEarly() bool {
 
 // hasNewerVersion reports whether this node's replica shows that k has been written since it was
 // copied.
-func (b *batch) hasNewerVersion(k usedKey) bool {
+func (b *jobBatch) hasNewerVersion(k usedKey) bool {
 	if !b.runner.Leadership.HasReplica(k.Partition) {
 		return false
 	}
@@ -100,7 +100,7 @@ func (b *batch) hasNewerVersion(k usedKey) bool {
 	return dataset.LiveVersion(k.KeyLocation, []byte(k.key), &e, b.ws.now) > k.version
 }
 
-func (b *batch) endBulk() {
+func (b *jobBatch) endBulk() {
 	b.budget.refreshes = 0
 	if b.isBulk {
 		b.runner.bulkJobs.Add(-1)
@@ -133,7 +133,7 @@ func (e *Runner) expectLargeCommit(entryBytes int) {
 // waiveDeadline replaces the running job's absolute deadline with a time limit per run, if the job
 // is a bulk job or may have been waiting for one. Otherwise every large cleanup of a work queue
 // would make its workers' scripts time out.
-func (b *batch) waiveDeadline() {
+func (b *jobBatch) waiveDeadline() {
 	j := b.ws.job
 	if j.deadline.IsZero() {
 		return
@@ -156,7 +156,7 @@ func (e *Runner) ordinaryBytes() int {
 // finalEntries is like entries, but is used when no more jobs will run on the batch's copies. If
 // the entries are large, it reserves memory for them on this node and on all replicas. The caller
 // must call release to return that memory.
-func (b *batch) finalEntries(
+func (b *jobBatch) finalEntries(
 	always []*partition.Partition, checkPredecessors bool,
 ) (parts []partition.Part, release func(), err error) {
 	e := b.runner
@@ -190,7 +190,7 @@ func (b *batch) finalEntries(
 
 // chargeCommit frees the copies and charges the memory that is needed to commit entries of the
 // given size. The copies' memory remains charged, to cover the data that the entries add.
-func (b *batch) chargeCommit(size int) error {
+func (b *jobBatch) chargeCommit(size int) error {
 	b.dropCopies(false)
 	b.shrinkTable()
 	b.usedAt = map[string]int{}

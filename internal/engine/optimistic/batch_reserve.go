@@ -20,7 +20,7 @@ import (
 // which is nil on a standalone node and for cross-partition jobs. If another job has already
 // reserved one of the keys, reserveUsedKeys returns errPostponed, and the first job waits in its
 // lane until the reservation is granted.
-func (b *batch) reserveUsedKeys(p *partition.Partition) error {
+func (b *jobBatch) reserveUsedKeys(p *partition.Partition) error {
 	b.releaseKeys()
 	b.keys = &reserve.Keys{Names: make(map[string]bool, len(b.used)), Partition: p, Extra: b.extraTime()}
 	for i := range b.used {
@@ -39,7 +39,7 @@ func (b *batch) reserveUsedKeys(p *partition.Partition) error {
 // passReservation transfers the batch's pending reservation to its first job, which holds it while
 // waiting in the lane. It returns false if the reservation's memory cannot be charged to the job's
 // client.
-func (b *batch) passReservation(first *job) bool {
+func (b *jobBatch) passReservation(first *job) bool {
 	bytes := 0
 	for key := range b.keys.Names {
 		bytes += reservedKeyBytes + len(key)
@@ -69,7 +69,7 @@ func (j *job) takeReservation() *reserve.Keys {
 
 // adoptReservation makes the batch the owner of the reservation that its first job has been waiting
 // for, if any.
-func (b *batch) adoptReservation() {
+func (b *jobBatch) adoptReservation() {
 	// The reservation may have expired while the lane was waiting for an idle batch.
 	if k := b.taken[0].takeReservation(); k != nil && !k.Ended() {
 		b.keys = k
@@ -79,14 +79,14 @@ func (b *batch) adoptReservation() {
 
 // awaitEarlierWrites waits for the writes that had been proposed, but not yet committed, when the
 // keys were reserved. Those writes could otherwise still cause a conflict.
-func (b *batch) awaitEarlierWrites() error {
+func (b *jobBatch) awaitEarlierWrites() error {
 	if b.keys.Partition == nil {
 		return nil
 	}
 	return b.runner.Set.Writer.AwaitProposed(b.runner.Ctx, b.keys.Partition)
 }
 
-func (b *batch) releaseKeys() {
+func (b *jobBatch) releaseKeys() {
 	if b.keys != nil {
 		b.keys.Release()
 		b.keys = nil
@@ -95,7 +95,7 @@ func (b *batch) releaseKeys() {
 
 // reservePartitions blocks all other writes to partition p. On a standalone node p is nil, which
 // means all partitions.
-func (b *batch) reservePartitions(p *partition.Partition) (err error) {
+func (b *jobBatch) reservePartitions(p *partition.Partition) (err error) {
 	if own := b.partitions; own != nil && own.Partition == p && own.Valid() {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (b *batch) reservePartitions(p *partition.Partition) (err error) {
 		return err
 	}
 	// The wait may be long, so the job must leave its lane first.
-	if err := b.noteSlow(); err != nil {
+	if err := b.handleSlowJob(); err != nil {
 		return err
 	}
 	b.partitions, err = b.reservations.AddPartitions(ctx, ctx.Done(), p)
@@ -118,7 +118,7 @@ func (b *batch) reservePartitions(p *partition.Partition) (err error) {
 	return err
 }
 
-func (b *batch) releasePartitions() {
+func (b *jobBatch) releasePartitions() {
 	if b.partitions != nil {
 		b.partitions.Release()
 		b.partitions = nil
@@ -131,7 +131,7 @@ func (b *batch) releasePartitions() {
 //
 // A slow job is allowed to continue, and is stopped only at commit time by writesReservedKey. It is
 // going to need a reservation of its own, so it must first discover all of its keys.
-func (b *batch) checkReservation(key []byte, write bool) error {
+func (b *jobBatch) checkReservation(key []byte, write bool) error {
 	j := b.ws.job
 	if !write || j.slow || b.partitions != nil {
 		return nil
@@ -145,7 +145,7 @@ func (b *batch) checkReservation(key []byte, write bool) error {
 }
 
 // writesReservedKey reports whether the commit would modify a key that another job has reserved.
-func (b *batch) writesReservedKey() bool {
+func (b *jobBatch) writesReservedKey() bool {
 	if !b.reservations.Active() || b.ws.writes == 0 || b.partitions != nil {
 		return false
 	}

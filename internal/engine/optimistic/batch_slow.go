@@ -18,11 +18,11 @@ import (
 
 // MayContinue implements supervisor. The steps argument is the amount of work that the job is about
 // to do.
-func (b *batch) MayContinue(steps int) bool {
+func (b *jobBatch) MayContinue(steps int) bool {
 	if steps < slowSteps && !b.runsLong() {
 		return true
 	}
-	err := b.noteSlow()
+	err := b.handleSlowJob()
 	if b.runner.Ctx.Err() != nil {
 		err = dataset.ErrShuttingDown
 	}
@@ -31,7 +31,7 @@ func (b *batch) MayContinue(steps int) bool {
 
 // runsLong reports whether the running job has been running for longer than slowAfter. A short wait
 // for another node does not count, because any other job would be delayed by it too.
-func (b *batch) runsLong() bool {
+func (b *jobBatch) runsLong() bool {
 	excused := min(b.cluster.Waited-b.waitedBefore, longBatchTime)
 	return time.Since(b.jobBegan)-excused > slowAfter
 }
@@ -39,7 +39,7 @@ func (b *batch) runsLong() bool {
 // handleSlowJob is called when the running job has become slow, and tries to move it out of its
 // lane. It returns errPostponed if the job must instead restart later, either because earlier jobs
 // in the batch are waiting to be committed or because too many slow jobs are already running.
-func (b *batch) noteSlow() error {
+func (b *jobBatch) handleSlowJob() error {
 	if b.running > 0 {
 		b.taken[b.running].slow = true
 		return errPostponed
@@ -52,12 +52,12 @@ func (b *batch) noteSlow() error {
 
 // mayRunFirstJob reports whether the first job can start now. It returns false if the job is
 // already known to be slow and must wait for the slow-job semaphore.
-func (b *batch) mayRunFirstJob() bool { return !b.taken[0].slow || b.continueAsSlow() }
+func (b *jobBatch) mayRunFirstJob() bool { return !b.taken[0].slow || b.continueAsSlow() }
 
 // continueAsSlow marks the first job as slow and moves it out of its lane. It returns false if the
 // job must wait for the slow-job semaphore first. A job that holds a reservation bypasses the
 // semaphore, because other writes are waiting for that job.
-func (b *batch) continueAsSlow() bool {
+func (b *jobBatch) continueAsSlow() bool {
 	j := b.taken[0]
 	j.slow = true
 	if !b.leftLane && b.keys == nil && b.partitions == nil && !b.runner.lanes.semaphoreOf(j).tryAcquire(j) {
@@ -69,24 +69,24 @@ func (b *batch) continueAsSlow() bool {
 
 // leaveLane hands the lane and the remaining jobs to another goroutine. The calling goroutine
 // continues with only the first job.
-func (b *batch) leaveLane() {
+func (b *jobBatch) leaveLane() {
 	if b.leftLane {
 		return
 	}
 	b.leftLane = true
 	b.budget.refreshes = maxRefreshes
 	b.taken[0].slow = true
-	b.runner.lanes.handOver(b.lane, b.taken)
+	b.runner.lanes.detachSlowJob(b.lane, b.taken)
 	b.taken = b.taken[:1:1]
 }
 
 // checkStop implements supervisor. It bounds the total running time of a transaction. Nothing else
 // does, because work-limit applies to each of its reads separately.
-func (b *batch) whyStop() error {
+func (b *jobBatch) checkStop() error {
 	if !b.runsLong() {
 		return nil
 	}
-	err := b.whyStopSince(b.jobBegan)
+	err := b.checkStopSince(b.jobBegan)
 	if err == nil || endsAttempt(err) {
 		return err
 	}
@@ -95,28 +95,28 @@ func (b *batch) whyStop() error {
 
 // checkStopSince returns an error if the running job must stop. The began argument is the start
 // time of its transaction or script.
-func (b *batch) whyStopSince(began time.Time) error {
+func (b *jobBatch) checkStopSince(began time.Time) error {
 	if b.ws.job.request.IsBundle() && time.Since(b.jobBegan) > request.MaxBundleTime {
 		return command.ErrWorkLimit
 	}
-	return b.runner.Running.whyStop(b, began)
+	return b.runner.Running.checkStop(b, began)
 }
 
 // endCommand implements supervisor. It raises the script's memory limit to allow for the reply,
 // which may contain an element of a large collection whose size was not apparent when the key was
 // copied.
-func (b *batch) endCommand(reply []byte) {
+func (b *jobBatch) endCommand(reply []byte) {
 	if len(b.used) > 0 {
-		b.ws.memory.noteValue(len(reply))
+		b.ws.memory.allowForValue(len(reply))
 		b.ws.memory.received += len(reply)
 	}
 }
 
 // beforeSideEffect implements supervisor. A job holds no locks, so every side effect is allowed.
-func (b *batch) beforeSideEffect() error { return nil }
+func (b *jobBatch) beforeSideEffect() error { return nil }
 
 // abort implements supervisor.
-func (b *batch) abort(err error) error {
+func (b *jobBatch) abort(err error) error {
 	if control := b.ws.memory.control; control != nil {
 		control.Stop(err)
 	} else {
@@ -127,7 +127,7 @@ func (b *batch) abort(err error) error {
 
 // runLua implements supervisor. As in Redis, a script that raises an error keeps its earlier
 // writes. A script that is killed does not.
-func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error {
+func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error {
 	// Check up front, because the script cannot be interrupted while KEYS and ARGV are being
 	// filled.
 	if !b.MayContinue(argumentSteps * len(call.Args)) {
@@ -151,7 +151,7 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 	m.received = b.ws.job.request.Size()
 	defer func() { m.control = nil }()
 	for _, arg := range in.Args {
-		m.noteValue(len(arg))
+		m.allowForValue(len(arg))
 	}
 
 	in.Seed = b.ws.keyless.seed(b.ws.job, b.ws.clusterVersion)
@@ -161,12 +161,12 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 
 	stop, stopped := err.(*script.StopError)
 	switch {
-	case errors.Is(err, request.ErrShutdown), request.LacksBuffers(err), endsAttempt(err):
+	case errors.Is(err, request.ErrShutdown), request.IsBufferShortage(err), endsAttempt(err):
 		return stop.Cause
 	case b.ws.stopReason != nil && control.Cause() == error(b.ws.stopReason):
 		return b.ws.stopReason
 	case stopped:
-		return errEnded
+		return errReplyWritten
 	case control.Cause() == nil:
 		return nil
 	case endsAttempt(control.Cause()):

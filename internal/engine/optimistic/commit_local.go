@@ -37,17 +37,17 @@ func (s *localSource) takeSnapshotForReader(j *job, confirmCopies func() error) 
 // rejectOverReplyBudget fails the jobs that have side effects but whose replies do not currently
 // fit into their partition's budget for stored replies. If it returns true, the remaining jobs must
 // run again.
-func (s *localSource) refuseOverReplyBudget() (refused bool) {
+func (s *localSource) rejectOverReplyBudget() (rejected bool) {
 	for _, j := range s.jobs {
 		if !j.storesReply() || j.readOnly {
 			continue
 		}
 		fits := s.runner.Set.Writer.CanStoreReply(j.sessionPartition, *j.session, len(j.replyToStore()))
 		if !fits && j.exceedReplyBudget() {
-			refused = true
+			rejected = true
 		}
 	}
-	return refused
+	return rejected
 }
 
 // passWriteLock attaches the write lock of the batch's partition reservation, if any, to the
@@ -155,9 +155,9 @@ func (s *localSource) compareVersions() (conflict error) {
 // reserveAfter implements resolveConflict for both local committers. After repeated conflicts it
 // reserves the jobs' keys, and after further conflicts their whole partition p. On a standalone
 // node p is nil, which means all partitions.
-func (s *localSource) reserveAfter(conflict error, only *partition.Partition) error {
+func (s *localSource) reserveAfter(conflict error, p *partition.Partition) error {
 	// The entry failed because one of the jobs was a retry, not because a key changed.
-	if s.runner.answerRepeated(s.jobs) {
+	if s.runner.replyToRetries(s.jobs) {
 		return errRunAgain
 	}
 	if first := s.jobs[0]; first.slow && errors.Is(conflict, errKeyReserved) {
@@ -168,13 +168,13 @@ func (s *localSource) reserveAfter(conflict error, only *partition.Partition) er
 	conflicts, err := s.countConflict()
 	switch {
 	case err == nil && s.isBulk:
-		err = s.reserveUsedKeys(only)
+		err = s.reserveUsedKeys(p)
 	case conflicts >= reservePartitionsAfter:
 		s.releaseKeys()
 		s.running = len(s.jobs) - 1
-		err = s.reservePartitions(only)
+		err = s.reservePartitions(p)
 	case conflicts >= reserveKeysAfter:
-		err = s.reserveUsedKeys(only)
+		err = s.reserveUsedKeys(p)
 	}
 	return cmp.Or(err, errRunAgain)
 }

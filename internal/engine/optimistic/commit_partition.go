@@ -64,7 +64,7 @@ func (c *partitionCommitter) endJob(j *job, err error) error {
 		err = c.pinPartition(c.runner.Partitions[0], 0)
 	}
 	if c.wasSplit(j) {
-		return errSplitMeanwhile
+		return errConcurrentSplit
 	}
 	return err
 }
@@ -81,7 +81,7 @@ func (c *partitionCommitter) commit(again bool) error {
 	for _, j := range c.jobs { // a job without declared keys may not have used any
 		j.sessionPartition = cmp.Or(c.partition, j.sessionPartition, c.runner.Partitions[0])
 	}
-	again = again || c.refuseOverReplyBudget()
+	again = again || c.rejectOverReplyBudget()
 	if !again && c.mayBeInFlight() && c.pipeline.propose(c) { // fast path; see pipeline.go
 		c.taken = c.taken[n:]
 		return errPostponed

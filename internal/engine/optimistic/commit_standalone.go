@@ -23,7 +23,7 @@ func (c *standaloneCommitter) endJob(_ *job, err error) error { return err }
 
 // commit implements committer.
 func (c *standaloneCommitter) commit(again bool) error {
-	if again || c.refuseOverReplyBudget() {
+	if again || c.rejectOverReplyBudget() {
 		return errRunAgain
 	}
 	needsEntry := c.ws.writes > 0 || c.marksFlush() || c.storesReplies()

@@ -18,8 +18,8 @@ import (
 // recordLocked is called when the running job finds a key locked by a cross-partition transaction.
 // The key is marked as contended if the job has already had to rerun, and stays contended for as
 // long as jobs keep finding it locked.
-func (s *partitionSource) noteLocked(p *partition.Partition, key []byte) {
-	h := s.runner.guests.history(p.Table.Hash(key))
+func (s *partitionSource) recordLocked(p *partition.Partition, key []byte) {
+	h := s.runner.piggybacks.history(p.Table.Hash(key))
 	j := s.ws.job
 	if j.conflicts > 0 || j.waitsFor != nil || isRecent(h.contended.Load(), s.ws.now) {
 		h.contended.Store(s.ws.now)
@@ -36,11 +36,11 @@ func (s *partitionSource) contendedKeys() map[string]bool {
 	}
 	keys := map[string]bool{}
 	for _, j := range s.taken[:min(len(s.taken), batchJobs)] {
-		if j.partition != first.partition || j.readOnly || !j.request.Rights().MayWrite() {
+		if j.partition != first.partition || j.readOnly || !j.request.Permissions().MayWrite() {
 			break
 		}
 		for key := range j.leadingKeys {
-			if h := s.runner.guests.history(j.partition.Table.Hash(key)); isRecent(h.contended.Load(), now) {
+			if h := s.runner.piggybacks.history(j.partition.Table.Hash(key)); isRecent(h.contended.Load(), now) {
 				keys[string(key)] = true
 			}
 		}

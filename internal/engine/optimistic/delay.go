@@ -19,8 +19,8 @@ const (
 	maxTimeouts = 10
 	// A job whose keys are reserved by other jobs is retried after retryDelay. After maxRejections
 	// attempts it is treated as slow, which allows it to wait in the leader's queue for those keys.
-	retryDelay  = 10 * time.Millisecond
-	maxRefusals = 3
+	retryDelay    = 10 * time.Millisecond
+	maxRejections = 3
 )
 
 // crossPartitionState holds the fields of a job that are used only if its scope is Coordinated or
@@ -36,7 +36,7 @@ type crossPartitionState struct {
 	listsKeys      bool
 	delay          *remote.Delay // nil if the job can run
 	timeouts       int
-	refusals       int
+	rejections     int
 	restartedEarly bool // see jobBatch.restartEarly
 	deadlineIsNear bool // see isDelayed
 }
@@ -55,10 +55,10 @@ func (j *job) isDelayed() bool {
 func (c *clusterCommitter) delayAll() error {
 	delay := c.runner.remote.NewDelay(retryDelay)
 	for _, j := range c.jobs {
-		j.refusals++
+		j.rejections++
 		j.delay = delay
-		if j.refusals > maxConflicts {
-			return errSplitMeanwhile
+		if j.rejections > maxConflicts {
+			return errConcurrentSplit
 		}
 	}
 	return errPostponed
@@ -66,7 +66,7 @@ func (c *clusterCommitter) delayAll() error {
 
 // moveToFront reorders the first n jobs of b.taken so that the jobs for which chosen returns true
 // come first, and returns their number. The order within each group is preserved.
-func (b *batch) moveToFront(n int, chosen func(*job) bool) (count int) {
+func (b *jobBatch) moveToFront(n int, chosen func(*job) bool) (count int) {
 	var others []*job
 	for _, j := range b.taken[:n] {
 		if chosen(j) {
@@ -89,11 +89,11 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 		if delay == nil || delay.Failure == nil {
 			return false
 		}
-		answered := delay.Ended() && !delay.Failed()
+		responded := delay.Ended() && !delay.Failed()
 		// Be more patient with a bulk job, because a retry by its client would have to discover all
 		// of its keys again.
 		costly := j.earned >= minBulkTime
-		if (answered || costly) && j.timeouts <= maxTimeouts {
+		if (responded || costly) && j.timeouts <= maxTimeouts {
 			return false
 		}
 		c.runner.endJobs([]*job{j}, nil, 0, delay.Failure)
@@ -106,8 +106,8 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 
 // deferBlockedJobs removes the jobs that cannot run now from the next attempt, and gives each of
 // them a delay. It also removes the jobs that must run after one of them.
-func (c *clusterCommitter) deferBlockedJobs(refused *remote.Refusal) {
-	if c.Slots == nil || (!c.HasStalls() && refused.Empty()) {
+func (c *clusterCommitter) deferBlockedJobs(rejected *remote.Rejection) {
+	if c.Slots == nil || (!c.HasStalls() && rejected.Empty()) {
 		return
 	}
 	var deferred jobSet
@@ -117,13 +117,13 @@ func (c *clusterCommitter) deferBlockedJobs(refused *remote.Refusal) {
 		case j.outcome.isFinal():
 			return true
 		case j.delayIfStalled(c.View):
-		case j.isRefused(c.Slots, refused):
+		case j.isRejected(c.Slots, rejected):
 			if retry == nil {
 				retry = c.runner.remote.NewDelay(retryDelay)
 			}
 			j.delay = retry
-			j.refusals++
-			j.slow = j.slow || j.refusals >= maxRefusals
+			j.rejections++
+			j.slow = j.slow || j.rejections >= maxRejections
 		case !deferred.precedes(j):
 			return true
 		}
@@ -190,11 +190,11 @@ func (j *job) delayIfStalled(view *remote.View) bool {
 
 // isRejected reports whether the reservation of a key or partition that j needs was rejected
 // because another job holds it.
-func (j *job) isRefused(slots *ring.Table, refused *remote.Refusal) bool {
+func (j *job) isRejected(slots *ring.Table, rejected *remote.Rejection) bool {
 	for key := range j.expectedKeys {
-		if refused.Keys[string(key)] || refused.Partitions[slots.Of(key)] {
+		if rejected.Keys[string(key)] || rejected.Partitions[slots.Of(key)] {
 			return true
 		}
 	}
-	return j.listsKeys && !refused.Empty()
+	return j.listsKeys && !rejected.Empty()
 }

@@ -23,12 +23,12 @@ import (
 const maxIdleConflicts = 5
 
 // IdleSeconds implements command.IdleData.
-func (f *finder) IdleSeconds(key []byte) (seconds int64, refusal *resp.Error) {
+func (f *finder) IdleSeconds(key []byte) (seconds int64, disabled *resp.Error) {
 	runner := f.ws.runner
 	if f.err == nil && runner.Set.Idle.Enabled() {
 		seconds, f.err = f.ws.source.idleSeconds(key)
 	}
-	return seconds, runner.IdleTimeRefusal()
+	return seconds, runner.IdleTimeError()
 }
 
 // idleSeconds implements source.
@@ -69,7 +69,7 @@ func (c *copySet) accessKeys(accesses []remote.KeyAccess) error {
 
 // commitAndTouch calls committer.commit, and also resets the idle times of the keys that the jobs
 // accessed.
-func (b *batch) commitAndTouch(again bool) error {
+func (b *jobBatch) commitAndTouch(again bool) error {
 	needsLeader := func(j *job) bool { return j.scope != TwoStep || j.level != wire.Local }
 	if again || !b.runner.Set.Idle.Enabled() || !slices.ContainsFunc(b.jobs, needsLeader) {
 		return b.committer.commit(again)
@@ -105,7 +105,7 @@ func (b *batch) commitAndTouch(again bool) error {
 
 // countIdleConflict reports whether b.accesses shows that a key's idle time was reset after a job
 // observed it. If so, it increments the jobs' idleConflicts.
-func (b *batch) countIdleConflict() bool {
+func (b *jobBatch) countIdleConflict() bool {
 	wasUsed := func(a remote.KeyAccess) bool { return !a.Touch && a.Seconds < b.used[b.usedAt[a.Key]].idle }
 	if !slices.ContainsFunc(b.accesses, wasUsed) {
 		return false

@@ -16,9 +16,9 @@ type backoffs [251]backoff
 // because it can be caused by a pause of the process. After the second consecutive failure, the
 // next 2 runs skip the attempt. That number doubles with each further failure, up to 64.
 type backoff struct {
-	id     atomic.Uint64 // see scriptID
-	wasted atomic.Int32  // number of consecutive failed attempts
-	skips  atomic.Int32  // number of runs left to skip
+	id       atomic.Uint64 // see scriptID
+	failures atomic.Int32  // number of consecutive failed attempts
+	skips    atomic.Int32  // number of runs left to skip
 }
 
 const maxDoublings = 6
@@ -40,19 +40,19 @@ func (b *backoff) skip(id uint64) bool {
 
 // succeeded records a successful in-place attempt.
 func (b *backoff) succeeded(id uint64) {
-	if b.wasted.Load() != 0 && b.id.Load() == id {
-		b.wasted.Store(0)
+	if b.failures.Load() != 0 && b.id.Load() == id {
+		b.failures.Store(0)
 	}
 }
 
 // failed records an in-place attempt that was rolled back.
 func (b *backoff) failed(id uint64) {
 	if b.id.Swap(id) != id {
-		b.wasted.Store(0)
+		b.failures.Store(0)
 		b.skips.Store(0)
 	}
-	before := b.wasted.Load()
-	b.wasted.Store(min(before+1, maxDoublings))
+	before := b.failures.Load()
+	b.failures.Store(min(before+1, maxDoublings))
 	if before > 0 {
 		b.skips.Store(1 << before)
 	}

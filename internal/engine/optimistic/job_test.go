@@ -12,14 +12,14 @@ import (
 // Each case applies a sequence of events to a job. The test then checks the job's outcome and
 // whether its reply is definitive, which means that the reply is valid for every attempt that the
 // client has made.
-func TestOutcome_ReportsWhetherTheReplyHoldsForAllAttempts(t *testing.T) {
+func TestOutcome_ReportsWhetherTheReplyIsDefinitive(t *testing.T) {
 	commit := func(result outcome) func(*job) { return func(j *job) { setOutcomes([]*job{j}, result) } }
 	fail := func(err error) func(*job) { return func(j *job) { j.fail(err) } }
 	failToStore := func(j *job) {
 		j.fail(resp.Err("the script has failed"))
 		j.outcome = outcomeErrorToStore
 	}
-	retry := func(j *job) { j.answerWith(&command.Result{Status: wire.OK, Bytes: []byte(":1\r\n")}) }
+	retry := func(j *job) { j.replyWith(&command.Result{Status: wire.OK, Bytes: []byte(":1\r\n")}) }
 	type steps []func(*job)
 	for name, c := range map[string]struct {
 		steps   steps
@@ -30,22 +30,22 @@ func TestOutcome_ReportsWhetherTheReplyHoldsForAllAttempts(t *testing.T) {
 		"no log entry needed":        {steps{commit(outcomeOpen)}, outcomeOpen, true},
 		"log rejects the reply":      {steps{commit(outcomeNotStored)}, outcomeNotStored, false},
 		"error in a committed batch": {steps{fail(resp.Err("no")), commit(outcomeStored)}, outcomeFailed, false},
-		"killed":                     {steps{fail(errEnded)}, outcomeFailed, false},
+		"killed":                     {steps{fail(errReplyWritten)}, outcomeFailed, false},
 		"stored error":               {steps{failToStore, commit(outcomeStored)}, outcomeStored, true},
 		"log rejects the error":      {steps{failToStore, commit(outcomeNotStored)}, outcomeErrorToStore, false},
-		"needs the coordinator":      {steps{fail(request.ErrNeedsCoordinator)}, outcomeRefused, false},
-		"shutdown":                   {steps{fail(request.ErrShutdown)}, outcomeRefused, false},
+		"needs the coordinator":      {steps{fail(request.ErrNeedsCoordinator)}, outcomeRejected, false},
+		"shutdown":                   {steps{fail(request.ErrShutdown)}, outcomeRejected, false},
 		"retry":                      {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
-		"retry that fails":           {steps{retry, fail(errEnded)}, outcomeStored, true},
+		"retry that fails":           {steps{retry, fail(errReplyWritten)}, outcomeStored, true},
 	} {
 		j := &job{w: &resp.Writer{Proto: 2}, session: &command.Session{Seq: 1}}
 		for _, step := range c.steps {
 			step(j)
 		}
-		if j.outcome != c.want || j.decided() != c.decided || (j.err != nil) != (c.want == outcomeRefused) {
+		if j.outcome != c.want || j.isDefinitive() != c.decided || (j.err != nil) != (c.want == outcomeRejected) {
 			t.Errorf("%s: outcome = %d, isDefinitive() = %v, err = %v; want outcome %d, isDefinitive() %v, "+
 				"and an error only if rejected",
-				name, j.outcome, j.decided(), j.err, c.want, c.decided)
+				name, j.outcome, j.isDefinitive(), j.err, c.want, c.decided)
 		}
 	}
 }

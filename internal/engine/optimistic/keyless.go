@@ -49,7 +49,7 @@ func (k *keylessState) seed(j *job, v clusterversion.Version) uint64 {
 
 // recordVaryingInput records that the job has obtained a value that could differ in another
 // attempt. This matters only if the job has not used its first key yet.
-func (ws *workspace) noteVaryingInput() {
+func (ws *workspace) recordVaryingInput() {
 	if ws.job.sessionPartition == nil {
 		ws.keyless.firstKeyVaries = true
 	}
@@ -65,18 +65,18 @@ func (k *keylessState) mayHaveRunElsewhere(j *job) bool {
 // one. This covers a request that was executed on a standalone node, and is retried after the node
 // was restarted as a cluster. A standalone node stores the replies of all jobs without declared
 // keys in partition 0, and that partition's leader is the first to receive the retry.
-func (e *Runner) answerFromFirstPartition(j *job) (found bool) {
+func (e *Runner) replyFromFirstPartition(j *job) (found bool) {
 	if j.session == nil || j.slot != request.NoSlot || !j.request.MayBeRetry {
 		return false
 	}
 	// Leave any other status, such as an expired session, to the partition of the job's first key.
 	r, isNew := e.Set.Writer.Outcome(e.Partitions[0], j.key)
-	return !isNew && r.Status == wire.OK && e.answerFrom(e.Partitions[0], j, nil)
+	return !isNew && r.Status == wire.OK && e.replyFrom(e.Partitions[0], j, nil)
 }
 
 // replyFromAnyPartition looks for j's stored reply in all partitions that this node leads. If it
 // finds the reply, it completes j with it and returns nil. Otherwise it returns notFound.
-func (e *Runner) answerFromAnyPartition(j *job, notFound error) error {
+func (e *Runner) replyFromAnyPartition(j *job, notFound error) error {
 	for _, p := range e.Present() {
 		if !e.Leadership.Leads(p) {
 			continue
@@ -85,7 +85,7 @@ func (e *Runner) answerFromAnyPartition(j *job, notFound error) error {
 		if err == nil {
 			err = e.awaitSession(p, *j.session)
 		}
-		if err == nil && e.answerFrom(p, j, nil) {
+		if err == nil && e.replyFrom(p, j, nil) {
 			return nil
 		}
 		if err == nil && grant.Recheck {

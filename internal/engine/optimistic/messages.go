@@ -42,13 +42,13 @@ func (ws *workspace) publish(w *resp.Writer, cmd request.Command) error {
 }
 
 // logsMessages reports whether the batch has messages that must be included in its log entries.
-func (b *batch) logsMessages() bool {
+func (b *jobBatch) logsMessages() bool {
 	return len(b.ws.messages) > 0 && b.runner.Clustered && b.ws.clusterVersion >= clusterversion.V4
 }
 
 // appendMessages appends the batch's messages to the ops of one of its entries. The commit has
 // parts entries in total, and part is the index of this one.
-func (b *batch) appendMessages(ops []byte, part, parts int) []byte {
+func (b *jobBatch) appendMessages(ops []byte, part, parts int) []byte {
 	if part == 0 {
 		b.assignToken()
 		b.runner.Host.ExpectMessages(b.token)
@@ -60,7 +60,7 @@ func (b *batch) appendMessages(ops []byte, part, parts int) []byte {
 	return command.AppendAnnounce(ops, a.Append(nil))
 }
 
-func (b *batch) assignToken() {
+func (b *jobBatch) assignToken() {
 	// The bus reserves 0 and adds small numbers to the token, so avoid both 0 and overflow.
 	b.token = rand.Uint64()>>1 + 1
 	b.published = true
@@ -73,14 +73,14 @@ func (b *batch) assignToken() {
 
 // publishLocked delivers the messages of a commit on a standalone node. It is called while the
 // commit's last entry is being applied to p.
-func (b *batch) publishLocked(p *partition.Partition) {
+func (b *jobBatch) publishLocked(p *partition.Partition) {
 	b.published = true
 	b.runner.Host.Publish(b.runner.Ctx, 0, b.ws.messages, max(b.position, p.Latest()))
 }
 
 // publishUnlogged delivers the batch's messages if the commit did not. That happens when the commit
 // had no log entry, or when the cluster still contains nodes that run release 0.3.0.
-func (b *batch) publishUnlogged() {
+func (b *jobBatch) publishUnlogged() {
 	if b.published || len(b.ws.messages) == 0 {
 		return
 	}

@@ -51,16 +51,16 @@ func (j *job) newStep() *job {
 // await runs a job that has no deferred reply, and blocks until the job is complete. Every job
 // completes eventually, even if the engine shuts down.
 func (e *Runner) await(j *job) {
-	j.answered = make(chan struct{})
+	j.completed = make(chan struct{})
 	e.lanes.add(j)
-	<-j.answered
+	<-j.completed
 }
 
 // runStep runs one step of MIGRATE as a job and waits for it to commit.
 func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
 	var failure error
 	j.w = &resp.Writer{Proto: 2}
-	j.run = func(b *batch) error {
+	j.run = func(b *jobBatch) error {
 		failure = step(migratingKeys{&b.copySet})
 		return failure
 	}

@@ -60,7 +60,7 @@ const (
 
 // A commitPipeline tracks the in-flight batches of a lane, which have been proposed to Raft but not
 // yet applied. It must be used only by the goroutine that serves the lane.
-type pipeline struct {
+type commitPipeline struct {
 	runner    *Runner
 	partition *partition.Partition // partition of all in-flight batches
 
@@ -94,7 +94,7 @@ type pipeline struct {
 // An inFlightBatch is a batch of jobs whose entry has been proposed to Raft. It implements
 // partition.OrderedWaiter.
 type inFlightBatch struct {
-	pipeline *pipeline
+	pipeline *commitPipeline
 	jobs     []*job
 	position uint64
 	bytes    int
@@ -112,37 +112,39 @@ type inFlightBatch struct {
 
 var _ partition.OrderedWaiter = (*inFlightBatch)(nil)
 
-func (p *pipeline) init(e *Runner) {
+func (p *commitPipeline) init(e *Runner) {
 	p.runner = e
 	p.changed = map[string]uint64{}
 	p.signal = make(chan struct{}, 1)
 }
 
-func (p *pipeline) numbered(number uint64) *inFlightBatch { return &p.inFlight[number%maxInFlight] }
+func (p *commitPipeline) batchAt(number uint64) *inFlightBatch {
+	return &p.inFlight[number%maxInFlight]
+}
 
-func (p *pipeline) empty() bool { return p.ended == p.proposed }
+func (p *commitPipeline) empty() bool { return p.ended == p.proposed }
 
 // newest returns the most recently proposed batch. The pipeline must not be empty.
-func (p *pipeline) newest() *inFlightBatch { return p.numbered(p.proposed - 1) }
+func (p *commitPipeline) newest() *inFlightBatch { return p.batchAt(p.proposed - 1) }
 
 // dependency returns the in-flight batch that must succeed for the next batch to take effect, or
 // nil if there is none.
-func (p *pipeline) dependency() *inFlightBatch {
+func (p *commitPipeline) dependency() *inFlightBatch {
 	if p.dependOn <= p.ended {
 		return nil
 	}
-	return p.numbered(p.dependOn - 1)
+	return p.batchAt(p.dependOn - 1)
 }
 
 // changesKey reports whether an in-flight batch has modified key.
-func (p *pipeline) changesKey(key string) bool {
+func (p *commitPipeline) changesKey(key string) bool {
 	number, ok := p.changed[key]
 	return ok && number >= p.ended
 }
 
 // acceptsBatch reports whether another batch may start as soon as the newest batch has been
 // assigned its index.
-func (p *pipeline) acceptsBatch() bool {
+func (p *commitPipeline) acceptsBatch() bool {
 	before := p.dependency()
 	guarded := before == nil || before.guardKey.Partition != nil
 	return guarded && p.proposed-p.ended < maxInFlight && p.bytes+p.grown < maxInFlightBytes
@@ -151,7 +153,7 @@ func (p *pipeline) acceptsBatch() bool {
 // awaitJobs waits until the lane has runnable jobs that can be pipelined behind the in-flight
 // batches, and then returns true. While it waits, it completes batches as they finish. It returns
 // false once no batches remain in flight.
-func (p *pipeline) awaitJobs(l *lane) bool {
+func (p *commitPipeline) awaitJobs(l *lane) bool {
 	defer p.wantsIndex.Store(false)
 	for p.collect(); !p.empty(); p.collect() {
 		// Stop accepting jobs if other lanes are waiting for an idle jobBatch, so that this lane
@@ -169,7 +171,7 @@ func (p *pipeline) awaitJobs(l *lane) bool {
 
 // drain waits for all in-flight batches and reports whether they all took effect. If one failed,
 // the copies are invalid, and no job may commit ahead of the jobs that takeFailedJobs returns.
-func (p *pipeline) drain() bool {
+func (p *commitPipeline) drain() bool {
 	for p.collect(); !p.empty(); p.collect() {
 		<-p.signal // the node always responds, even during shutdown
 	}
@@ -178,7 +180,7 @@ func (p *pipeline) drain() bool {
 
 // takeFailedJobs returns the jobs of the failed batches in their original order, and clears the
 // failure. If a batch has failed, the pipeline must have been drained first.
-func (p *pipeline) takeBack() []*job {
+func (p *commitPipeline) takeFailedJobs() []*job {
 	jobs := p.returned
 	p.returned = nil
 	p.failed = false
@@ -187,9 +189,9 @@ func (p *pipeline) takeBack() []*job {
 
 // collect completes the finished batches in order, stopping at the first batch that is still in
 // flight.
-func (p *pipeline) collect() {
-	for !p.empty() && p.numbered(p.ended).complete.Load() {
-		f := p.numbered(p.ended)
+func (p *commitPipeline) collect() {
+	for !p.empty() && p.batchAt(p.ended).complete.Load() {
+		f := p.batchAt(p.ended)
 		p.end(f)
 		p.bytes -= f.bytes
 		p.ended++
@@ -199,7 +201,7 @@ func (p *pipeline) collect() {
 
 // end delivers the replies of a finished batch. If the batch definitely did not take effect, end
 // saves its jobs for another attempt instead.
-func (p *pipeline) end(f *inFlightBatch) {
+func (p *commitPipeline) end(f *inFlightBatch) {
 	e := p.runner
 	first := !p.failed
 	p.failed = p.failed || f.err != nil
@@ -215,14 +217,14 @@ func (p *pipeline) end(f *inFlightBatch) {
 	}
 	e.endJobs(f.jobs, f.outcome[:], f.position, f.err)
 	for _, j := range f.jobs {
-		e.lanes.answer(j)
+		e.lanes.deliver(j)
 	}
 }
 
 // prepareRerun makes the next attempt of jobs use the general path, where jobBatch.runAttempts
 // handles all errors.
 func (e *Runner) prepareRerun(jobs []*job, err error) {
-	conflict := errors.Is(err, errConflict) && !e.answerRepeated(jobs)
+	conflict := errors.Is(err, errConflict) && !e.replyToRetries(jobs)
 	for _, j := range jobs {
 		j.awaitsCommit = true
 		if conflict {
@@ -233,10 +235,10 @@ func (e *Runner) prepareRerun(jobs []*job, err error) {
 
 // propose submits the entry of c's batch to Raft without waiting for the outcome, and adds the
 // batch to the pipeline. If it returns false, nothing was proposed.
-func (p *pipeline) propose(c *partitionCommitter) bool {
-	b := c.batch
+func (p *commitPipeline) propose(c *partitionCommitter) bool {
+	b := c.jobBatch
 	ws := c.ws
-	f := p.numbered(p.proposed)
+	f := p.batchAt(p.proposed)
 	*f = inFlightBatch{pipeline: p, jobs: f.jobs[:0]}
 	f.outcome[0].partition = c.partition
 	if p.empty() {
@@ -257,7 +259,7 @@ func (p *pipeline) propose(c *partitionCommitter) bool {
 	f.jobs = append(f.jobs, b.jobs...)
 	f.position = b.position
 	f.bytes = ws.memory.bytes
-	guardKey, changes := b.noteChanges(p.changed, p.proposed)
+	guardKey, changes := b.recordChanges(p.changed, p.proposed)
 	f.guardKey = guardKey
 	if changes || slices.ContainsFunc(b.jobs, func(j *job) bool { return j.request.Ordered() }) {
 		p.dependOn = p.proposed + 1
@@ -269,7 +271,7 @@ func (p *pipeline) propose(c *partitionCommitter) bool {
 	return true
 }
 
-func (p *pipeline) wake() {
+func (p *commitPipeline) wake() {
 	select {
 	case p.signal <- struct{}{}:
 	default: // a signal is already pending
@@ -319,7 +321,7 @@ func (c *copySet) checkGuardKey(guardKey usedKey, index uint64) {
 // recordChanges stores the batch's number in changed for each key that the jobs modified, and
 // reports whether there were any. It also returns the guard key, for which it chooses the modified
 // key that expires last.
-func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (guardKey usedKey, changes bool) {
+func (c *copySet) recordChanges(changed map[string]uint64, number uint64) (guardKey usedKey, changes bool) {
 	var until uint64
 	for i := range c.used {
 		k := &c.used[i]
@@ -328,7 +330,7 @@ func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (guardKe
 			continue
 		}
 		found := c.lookUp([]byte(k.key), e)
-		unchanged := found && e.Version <= c.unwritten
+		unchanged := found && e.Version <= c.baseVersion
 		stillAbsent := !found && k.version == 0
 		if unchanged || stillAbsent {
 			continue

@@ -12,9 +12,9 @@ import (
 
 // replyToRetries completes the jobs that have already been executed, using their stored replies. It
 // reports whether there were any.
-func (e *Runner) answerRepeated(jobs []*job) (found bool) {
+func (e *Runner) replyToRetries(jobs []*job) (found bool) {
 	for i, j := range jobs {
-		if j.storesReply() && e.answerFrom(j.sessionPartition, j, jobs[:i]) {
+		if j.storesReply() && e.replyFrom(j.sessionPartition, j, jobs[:i]) {
 			found = true
 		}
 	}
@@ -24,12 +24,12 @@ func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 // replyFrom completes j with the reply that p has stored for it, if p has already executed the
 // request. It also rejects j if its predecessor has not been executed and is not among the earlier
 // jobs of the batch. It returns true in either case.
-func (e *Runner) answerFrom(p *partition.Partition, j *job, earlier []*job) (found bool) {
+func (e *Runner) replyFrom(p *partition.Partition, j *job, earlier []*job) (found bool) {
 	r, isNew := e.Set.Writer.Outcome(p, j.sessionBehind(earlier))
 	if isNew {
 		return false
 	}
-	j.answerWith(&r)
+	j.replyWith(&r)
 	// On a standalone node, the original attempt may not be durable yet.
 	j.position = max(j.position, p.Latest())
 	return true
@@ -42,12 +42,12 @@ func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error 
 	if l := p.Locks(); l == nil || !l.HasSession(id) {
 		return nil
 	}
-	return e.AwaitBatches(p.Pending())
+	return e.AwaitBatches(p.Prepared())
 }
 
 // mayStoreError reports whether j's error can be stored as the result of all attempts of its
 // request. A bundle's error is never stored, so that its stream stays stopped until the proxy has
 // resent the commands individually.
-func (b *batch) mayStoreError(j *job) bool {
+func (b *jobBatch) mayStoreError(j *job) bool {
 	return j.session != nil && !j.readOnly && !j.request.IsBundle() && b.committer.hasFixedPartition(j)
 }

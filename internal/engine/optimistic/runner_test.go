@@ -27,7 +27,7 @@ type fixture struct {
 	onPing func()
 }
 
-func (f *fixture) Answer(w *resp.Writer, _ *request.Caller, _ request.Command, _ time.Time) bool {
+func (f *fixture) RunCommand(w *resp.Writer, _ *request.Caller, _ request.Command, _ time.Time) bool {
 	f.onPing()
 	w.OK()
 	return true
@@ -158,11 +158,11 @@ func TestJob_ChangesNothingIfItIsKilled(t *testing.T) {
 	})
 }
 
-func TestJob_TakesEffectOnceIfItsClientRepeatsIt(t *testing.T) {
+func TestJob_TakesEffectOnceWhenRetried(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		r := f.eval(`return redis.call('INCR', KEYS[1])`, "k")
 		r.Native = true
-		r.Repeatable = true
+		r.Retryable = true
 		binary.BigEndian.PutUint64(r.Session.ID[:], uint64(r.Now))
 		for _, seq := range []uint64{1, 1, 2, 1} {
 			r.Session.Seq = seq
@@ -234,7 +234,7 @@ func TestLane_DoesNotWaitForAScriptWithManyArguments(t *testing.T) {
 // Two scripts each take seven seconds and conflict until they reserve their keys. The script that
 // reads a 4 MB value is granted a longer reservation and commits. The script that only reads the
 // value's length outlives its reservation and fails.
-func TestJob_KeepsItsReservationLongerForMuchData(t *testing.T) {
+func TestJob_GetsALongerReservationForLargeValues(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		enginetest.Write(t, f.Dataset, "SET k 1")
 		enginetest.Write(t, f.Dataset, "SETRANGE backlog 4000000 x")

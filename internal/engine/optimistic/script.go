@@ -59,7 +59,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 			return findErr
 		}
 		if !found {
-			return ws.answerUnknownScript(w)
+			return ws.replyUnknownScript(w)
 		}
 		s, err = ws.compile(source)
 	default:
@@ -163,10 +163,10 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 // NOSCRIPT by sending EVAL as a new request. However, this EVALSHA may be a retry of a request that
 // a previous leader has already executed, in which case the script would run twice. NOSCRIPT may
 // therefore be returned only after confirming that the partition has not executed the request.
-func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
+func (ws *workspace) replyUnknownScript(w *resp.Writer) error {
 	j := ws.job
 	if j.session != nil && j.sessionPartition == nil && j.request.Form == request.Single { // see keyless.go
-		return ws.runner.answerFromAnyPartition(j, request.ErrNoScript)
+		return ws.runner.replyFromAnyPartition(j, request.ErrNoScript)
 	}
 	w.Error(request.ErrNoScript)
 	ws.mustConfirm = j.session != nil

@@ -51,7 +51,7 @@ func (e *Runner) SetTimeouts(script, reservation time.Duration) {
 // checkStop returns an error if b's running job must be aborted now. The since argument is the
 // start time of the job's script or transaction. The job's own goroutine calls checkStop
 // periodically.
-func (s *Scripts) whyStop(b *batch, since time.Time) error {
+func (s *Scripts) checkStop(b *jobBatch, since time.Time) error {
 	j := b.ws.job
 	now := time.Now()
 	client := j.conn.client.State()
@@ -69,7 +69,7 @@ func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	}
 	timeout := time.Duration(s.timeout.Load())
 	if b.runsLong() || took > timeout {
-		if err := b.noteSlow(); err != nil {
+		if err := b.handleSlowJob(); err != nil {
 			return err
 		}
 	}

@@ -176,20 +176,20 @@ func (s *Scripts) Kill(function bool) error {
 // Largest finds the running script that holds the most memory. It returns a function that aborts
 // the script, and the number of bytes that the script holds. The aborting result is the total
 // memory of the scripts that are already being aborted.
-func (s *Scripts) Largest() (evict func(), most, ending int64) {
+func (s *Scripts) Largest() (evict func(), largest, aborting int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, run := range s.running {
 		switch held := run.Account.Held(); {
 		case run.Control.Cause() != nil:
-			ending += held
-		case held > most:
+			aborting += held
+		case held > largest:
 			number := run.number
 			evict = func() { s.evict(run, number) }
-			most = held
+			largest = held
 		}
 	}
-	return evict, most, ending
+	return evict, largest, aborting
 }
 
 // evict aborts the run with the given number, unless it has already finished.

@@ -90,7 +90,7 @@ type supervisor interface {
 	// endCommand is called after each command, with the command's reply.
 	endCommand(reply []byte)
 	// checkStop returns an error if a transaction must be aborted before its next command.
-	whyStop() error
+	checkStop() error
 	// beforeSideEffect is called before an action that a rollback cannot undo, such as writing to
 	// the audit log or compiling a script. If it returns an error, the workspace must not perform
 	// the action.

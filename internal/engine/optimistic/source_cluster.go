@@ -19,7 +19,7 @@ import (
 //
 // clusterSource implements remote.Workspace.
 type clusterSource struct {
-	*batch
+	*jobBatch
 	*remote.View
 }
 
@@ -35,7 +35,7 @@ func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 	// The key counts as the job's first key even if the command is rejected.
 	j.sessionPartition = cmp.Or(j.sessionPartition, p)
 	return (runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p)) ||
-		(runner.Leadership.HasReplica(p) && runner.Limiter.Refuses())
+		(runner.Leadership.HasReplica(p) && runner.Limiter.ShouldReject())
 }
 
 // endAttempt is like workspace.endAttempt, but first translates errors from the remote.View.
@@ -61,14 +61,14 @@ func (s *clusterSource) use(key []byte, write bool) error {
 	if err == nil {
 		// Record the use here as well as in fetch, because an earlier job in the batch may have
 		// fetched the key.
-		s.ws.job.noteUse(k)
+		s.ws.job.recordUse(k)
 	}
 	return err
 }
 
 // recordUse records that a cross-partition job has used a key. If the job has no declared keys, the
 // first key that it uses determines which partition stores its reply.
-func (j *job) noteUse(k *usedKey) {
+func (j *job) recordUse(k *usedKey) {
 	if k.lastUser != j {
 		k.lastUser = j
 		j.used = append(j.used, k.key)
@@ -81,7 +81,7 @@ func (j *job) noteUse(k *usedKey) {
 // fetch implements copySource.
 func (s *clusterSource) fetch(k *usedKey, key []byte) error {
 	// Record the key first, so that the job knows which partition to wait for if the fetch stalls.
-	s.ws.job.noteUse(k)
+	s.ws.job.recordUse(k)
 	local, err := s.Open(k.Partition)
 	switch {
 	case err != nil:
@@ -113,12 +113,12 @@ func (s *clusterSource) Find(key []byte, e *store.Entry) (*store.Stripe, uint64,
 func (s *clusterSource) Table() *store.Table { return s.table }
 
 // BeginSlowStep implements remote.Workspace.
-func (s *clusterSource) BeginSlowStep() error { return s.noteSlow() }
+func (s *clusterSource) BeginSlowStep() error { return s.handleSlowJob() }
 
 // Replace implements remote.Workspace.
 func (s *clusterSource) Replace(key string, bytes int, load func() error) error {
 	ws := s.ws
-	ws.memory.noteValue(bytes)
+	ws.memory.allowForValue(bytes)
 	if err := ws.charge(bytes); err != nil {
 		return err
 	}
@@ -129,12 +129,12 @@ func (s *clusterSource) Replace(key string, bytes int, load func() error) error 
 	}
 	s.copied += int64(bytes)
 	ws.memory.bytes -= bytes // chargeTable charges the actual size instead
-	_, refusal := s.chargeTable()
-	if refusal != nil {
+	_, chargeErr := s.chargeTable()
+	if chargeErr != nil {
 		ws.writes++ // prevents other jobs from using these copies
 		s.dropCopy(key)
 	}
-	return cmp.Or(err, refusal)
+	return cmp.Or(err, chargeErr)
 }
 
 func keysOf(cmd request.Command) [][]byte { return slices.Collect(cmd.Keys) }
@@ -192,12 +192,12 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 	ws.steps = outcome.Steps
 	ws.results.Result(0, &outcome.Result)
 	ws.spend(outcome.Used)
-	if !outcome.Refused && !op.spans {
+	if !outcome.Rejected && !op.spans {
 		s.Log(op.key, op.entry)
 	}
 	// The View retains the entry and resends it with later requests.
 	err = ws.charge(len(op.entry))
-	return err == nil && !outcome.Refused, err
+	return err == nil && !outcome.Rejected, err
 }
 
 // applyHere is like apply, for a write whose values have all been copied to this node.

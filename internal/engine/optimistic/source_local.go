@@ -11,7 +11,7 @@ import (
 // localSource implements the methods that standaloneSource and partitionSource have in common. Both
 // copy keys from this node's tables, and their committers write to this node's log
 // (commit_local.go).
-type localSource struct{ *batch }
+type localSource struct{ *jobBatch }
 
 // executeUndeclared implements source. RANDOMKEY normally needs no reservation, because it may
 // return any key that other clients can see. After a flush, however, it must not see the flushed

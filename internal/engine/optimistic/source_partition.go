@@ -98,9 +98,9 @@ func (s *partitionSource) fetch(k *usedKey, key []byte) error {
 	if !s.lookUp(key, e) {
 		return nil
 	}
-	k.version = s.pipeline.numbered(number).index.Load()
+	k.version = s.pipeline.batchAt(number).index.Load()
 	k.large = e.Large()
-	s.ws.memory.noteValue(valueLen(e))
+	s.ws.memory.allowForValue(valueLen(e))
 	// commitPipeline.grown already accounts for the nodes and pages of such values.
 	if e.Large() || e.Overlaid() {
 		return nil
@@ -119,8 +119,8 @@ func (s *partitionSource) awaitUnlocked(p *partition.Partition, key []byte) erro
 	if l := p.Locks(); l == nil || !l.HasKey(key) {
 		return nil
 	}
-	s.noteLocked(p, key)
-	pending := p.Pending()
+	s.recordLocked(p, key)
+	pending := p.Prepared()
 	left := slowAfter - time.Since(pending.Since)
 	// A key that the transaction only reads can be copied safely. However, its lock would delay the
 	// job's commit and with it the whole lane, so a job that may write waits here if the lock has
@@ -138,7 +138,7 @@ func (s *partitionSource) awaitUnlocked(p *partition.Partition, key []byte) erro
 	// each of them waited for the full partition.MaxLockWait, their waits would add up.
 	err := partition.LockedError(pending.Locks)
 	if time.Since(pending.Since) < partition.MaxLockWait {
-		err = s.noteSlow()
+		err = s.handleSlowJob()
 	}
 	if err == nil {
 		err = s.runner.AwaitBatches(pending)

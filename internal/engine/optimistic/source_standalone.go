@@ -12,7 +12,9 @@ import (
 type standaloneSource struct{ localSource }
 
 // overMemoryLimit implements source.
-func (s *standaloneSource) overMemoryLimit(command.KeyList) bool { return s.runner.Limiter.Refuses() }
+func (s *standaloneSource) overMemoryLimit(command.KeyList) bool {
+	return s.runner.Limiter.ShouldReject()
+}
 
 // fetch implements copySource.
 func (s *standaloneSource) fetch(k *usedKey, key []byte) error { return s.copyValue(k, key) }

@@ -65,7 +65,7 @@ func (c *clusterCommitter) confirmEach() (ended int) {
 		case j.outcome != outcomeOpen, j.level == wire.Local:
 		case err != nil:
 			j.fail(err)
-		case confirmation.ShowsOneMoment(j.used, j.confirmation):
+		case confirmation.IsConsistent(j.used, j.confirmation):
 		case j.delayIfStalled(c.View), j.prepareRetry(confirmation, quick):
 			return false
 		default:

@@ -39,12 +39,12 @@ type jobMemory struct {
 	script.Budget // the budget to which the memory is charged
 	runner        *Runner
 	bytes         int  // total for copies, keys, writes, messages and replies
-	earlier       int  // memory of the in-flight batches
+	inFlight      int  // memory of the in-flight batches
 	charged       int  // amount that Budget has granted for bytes and inFlight
 	copies        int  // peak size of the table of copies; included in bytes
 	grown         int  // the part of copies that was added by writes
 	borrowed      int  // the part of bytes that is needed only by the running command
-	ofReader      bool // the running job's user has read-only access
+	readOnlyUser  bool // the running job's user has read-only access
 
 	// The following fields describe the running script.
 	control  *script.Control // nil if no script is running
@@ -110,22 +110,22 @@ func (m *jobMemory) reset(inFlight int) {
 	m.bytes = 0
 	m.grown = 0
 	m.borrowed = 0
-	m.earlier = inFlight
+	m.inFlight = inFlight
 }
 
 // allowForValue raises the running script's memory limit so that it can handle a value of n bytes.
-func (m *jobMemory) noteValue(n int) {
+func (m *jobMemory) allowForValue(n int) {
 	if n > m.largest {
 		m.largest = min(n, int(m.runner.MaxValueBytes()))
 	}
 }
 
-// outsideLua implements script.Input.Elsewhere. It returns the number of bytes that count toward
+// outsideLua implements script.Input.ExternalBytes. It returns the number of bytes that count toward
 // the script's memory limit in addition to its Lua values. For a user who may write, the result is
 // negative, so that the limit grows with the data that the script has received. The limit then
 // stops only scripts that generate large amounts of data themselves.
 func (m *jobMemory) outsideLua() int {
-	if m.ofReader {
+	if m.readOnlyUser {
 		return m.bytes - m.before - valueCopies*m.largest
 	}
 	return -luaExpansion * min(m.received, math.MaxInt/2/luaExpansion)
@@ -134,13 +134,13 @@ func (m *jobMemory) outsideLua() int {
 // add accounts for n more bytes, or returns an error if that would exceed a limit.
 func (m *jobMemory) add(n int) error {
 	switch {
-	case !m.ofReader:
+	case !m.readOnlyUser:
 	case m.control != nil && m.outsideLua()+n > script.DefaultMaxMemory:
 		return script.ErrMemory
 	case m.bytes+n > maxReaderBytes:
 		return errWorkspaceFull
 	}
-	if missing := (m.earlier+m.bytes+n)/chargeStep*chargeStep - m.charged; missing > 0 {
+	if missing := (m.inFlight+m.bytes+n)/chargeStep*chargeStep - m.charged; missing > 0 {
 		if err := m.Take(missing); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 
 // A write must revoke the tokens issued before it, but not tokens issued later. The test also
 // checks that the shards stay bounded and that an evicted token resolves to version 0.
-func TestAbsences_FailOnlyTheTicketsFromBeforeAChange(t *testing.T) {
+func TestAbsences_RevokeOnlyTokensIssuedBeforeAChange(t *testing.T) {
 	var a Absences
 	a.init(&store.Observation{})
 	defer a.Stop()

@@ -93,7 +93,7 @@ func (x *executor) run(r *request.Request, partition *partition.Partition) *part
 			// Commands such as MGET do not count their keys as work, so they would never reach a
 			// checkpoint.
 			x.stopped = true
-		} else if x.pending == nil || !x.meetsLock(r) {
+		} else if x.pending == nil || !x.blockedByLock(r) {
 			x.runCommands(r)
 		}
 		x.unlock()
@@ -203,7 +203,7 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 		return
 	}
 	x.call.Read(spec, cmd.Args, x.out.W, x, x.now, seed)
-	if x.shortReply && x.call.Refusal() == command.ErrReplyLimit {
+	if x.shortReply && x.call.Rejection() == command.ErrReplyLimit {
 		x.stopped = true
 	}
 }
@@ -331,13 +331,13 @@ func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (f
 func (x *executor) IdleSeconds(key []byte) (int64, *resp.Error) {
 	data := x.service
 	if x.long != nil {
-		return data.Set.Idle.Access(data.Partition(key), key, false), data.IdleTimeRefusal()
+		return data.Set.Idle.Access(data.Partition(key), key, false), data.IdleTimeError()
 	}
 	at := data.Locate(x.slots, key)
-	return data.Set.Idle.SecondsLocked(at.Partition, at.Hash, key), data.IdleTimeRefusal()
+	return data.Set.Idle.SecondsLocked(at.Partition, at.Hash, key), data.IdleTimeError()
 }
 
-func asksIdleTime(c request.Command) bool { return c.Spec.Tag == command.TagIdleTime }
+func queriesIdleTime(c request.Command) bool { return c.Spec.Tag == command.TagIdleTime }
 
 // count records the result of a lookup, including the key's version and the hit or miss. It returns
 // found.

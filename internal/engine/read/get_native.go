@@ -28,7 +28,7 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 	stripe := at.Stripe()
 	stripe.Lock()
 	defer stripe.Unlock()
-	if x.pending != nil && x.meetsLock(r) {
+	if x.pending != nil && x.blockedByLock(r) {
 		return nil
 	}
 	wantsValue := op.Flags&wire.GetNoValue == 0
@@ -78,7 +78,7 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	start := len(out.W.Buf)
 	end := start + int(r.MaxReply(int64(data.Limits.MaxFrame)-wire.MaxReplyHeader))
 	body := wire.BeginBatch(out.W.Buf)
-	refused := x.refusals()
+	failed := x.failedPartitions()
 	x.touches = true
 
 	// The loop is pipelined: it starts prefetching a key's memory two store.Prefetcher steps before
@@ -105,7 +105,7 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 		}
 		at := locations[n%len(locations)]
 		capacity := cap(body)
-		body = x.appendItem(body, r, r.Ops[n].Key, at, refused, end)
+		body = x.appendItem(body, r, r.Ops[n].Key, at, failed, end)
 		if body == nil {
 			out.Err = request.ErrFrameSize
 			return nil
@@ -129,25 +129,25 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 
 // failedPartitions returns the error status of each partition whose read barrier failed, or nil if
 // no barrier failed.
-func (x *executor) refusals() (refused map[*partition.Partition]wire.Status) {
+func (x *executor) failedPartitions() (failed map[*partition.Partition]wire.Status) {
 	if x.pending == nil {
 		return nil
 	}
 	for _, p := range x.pending.barriers {
 		if p.err != nil {
-			if refused == nil {
-				refused = map[*partition.Partition]wire.Status{}
+			if failed == nil {
+				failed = map[*partition.Partition]wire.Status{}
 			}
-			refused[p.partition] = dataset.StatusOf(p.err)
+			failed[p.partition] = dataset.StatusOf(p.err)
 		}
 	}
-	return refused
+	return failed
 }
 
 // appendItem appends the result for one key of a GETBATCH to dst. It returns nil if dst would grow
 // beyond end bytes.
 func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dataset.KeyLocation,
-	refused map[*partition.Partition]wire.Status, end int,
+	failed map[*partition.Partition]wire.Status, end int,
 ) []byte {
 	const head = 16
 	switch {
@@ -155,8 +155,8 @@ func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dat
 		return nil
 	case !r.MayGet(key):
 		return wire.AppendItem(dst, wire.PermissionDenied, 0, nil)
-	case refused != nil && refused[at.Partition] != wire.OK:
-		return wire.AppendItem(dst, refused[at.Partition], 0, nil)
+	case failed != nil && failed[at.Partition] != wire.OK:
+		return wire.AppendItem(dst, failed[at.Partition], 0, nil)
 	}
 	stripe := at.Stripe()
 	e := &x.entry

@@ -37,10 +37,10 @@ func readsWrittenKey(r *request.Request, l *partition.Locks) bool {
 
 // blockedByLock reports whether the current read must wait for a prepared transaction. If so, it
 // adds the transaction to x.pending.prepared. The executor must hold all its stripe locks.
-func (x *executor) meetsLock(r *request.Request) bool {
+func (x *executor) blockedByLock(r *request.Request) bool {
 	for _, p := range x.pending.barriers {
 		if p.isLocked(r) {
-			x.pending.batches = append(x.pending.batches, p.partition.Pending())
+			x.pending.prepared = append(x.pending.prepared, p.partition.Prepared())
 			return true
 		}
 	}
@@ -50,7 +50,7 @@ func (x *executor) meetsLock(r *request.Request) bool {
 // findPrepared collects the prepared transactions that a SCAN or GETBATCH must wait for. These
 // reads do not promise a single point in time, so they wait only once. If they checked again after
 // waiting, they might never find all their keys unlocked.
-func (rd *pendingRead) findEarlierBatches(r *request.Request) {
+func (rd *pendingRead) findPrepared(r *request.Request) {
 	if r.Form != request.MultiOp && r.Form != request.NativeQuery {
 		// Other reads check while they hold their stripe locks. See blockedByLock.
 		return
@@ -60,20 +60,20 @@ func (rd *pendingRead) findEarlierBatches(r *request.Request) {
 	}
 	for _, p := range rd.barriers {
 		if p.isLocked(r) {
-			rd.batches = append(rd.batches, p.partition.Pending())
+			rd.prepared = append(rd.prepared, p.partition.Prepared())
 		}
 	}
 }
 
 // awaitPrepared arranges for a deferred read to resume when the transactions in rd.prepared have
 // finished.
-func (rd *pendingRead) awaitBatches() {
+func (rd *pendingRead) awaitPrepared() {
 	data := rd.reader.service
-	batches := rd.batches
-	rd.batches = nil
+	prepared := rd.prepared
+	rd.prepared = nil
 	rd.waited = true
 	data.Background.Go(func() {
-		rd.lockErr = data.AwaitBatches(batches...)
+		rd.lockErr = data.AwaitBatches(prepared...)
 		rd.later.Done()
 	})
 }

@@ -112,7 +112,7 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 	defer x.locks.Unlock()
 	// If a key is locked, this call records the transaction, and pendingRead.confirm then rejects
 	// the pinned entries.
-	x.meetsLock(r)
+	x.blockedByLock(r)
 	return l, cmp.Or(x.locks.Only(), partition)
 }
 
@@ -145,7 +145,7 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 		l.release()
 		l.reportMisses()
 		if l.stopped {
-			out.Err = cmp.Or(out.Err, l.whyStop())
+			out.Err = cmp.Or(out.Err, l.checkStop())
 		}
 		l.service.AddReceipt(&r.Options, out, info)
 		out.Charge(l.account)
@@ -162,10 +162,10 @@ func (l *longRead) runWhenBuffersAllow(r *request.Request) {
 	}
 	ctx, cancel := context.WithTimeout(l.service.Ctx, request.MaxBufferWait)
 	defer cancel()
-	for l.out.Err == request.ErrBuffersShort && l.whyStop() == nil && ctx.Err() == nil {
+	for l.out.Err == request.ErrBuffersShort && l.checkStop() == nil && ctx.Err() == nil {
 		l.releaseSemaphore()
 		// Randomize the pause so that concurrent reads do not collide again.
-		if timeutil.Sleep(ctx, rand.N(maxRetryPause)) && l.account.AwaitBuffers(ctx, l.memory.lacked) {
+		if timeutil.Sleep(ctx, rand.N(maxRetryPause)) && l.account.AwaitBuffers(ctx, l.memory.denied) {
 			l.out.Err = nil
 			l.runCommands(r)
 		}
@@ -197,7 +197,7 @@ func (l *longRead) take(bytes int) bool {
 // long read continues, but queues for a new time slice when it has used up the current one.
 func (x *executor) MayContinue(steps int) bool {
 	l := x.long
-	if l == nil || l.whyStop() != nil {
+	if l == nil || l.checkStop() != nil {
 		x.stopped = true
 		return false
 	}
@@ -218,7 +218,7 @@ func (x *executor) MayContinue(steps int) bool {
 
 // checkStop returns the reason why the read must be aborted, or nil if it may continue. Once it has
 // returned an error, it never returns nil again.
-func (l *longRead) whyStop() error {
+func (l *longRead) checkStop() error {
 	client := l.account.State()
 	switch {
 	case l.service.Ctx.Err() != nil, client.Closed.Load():

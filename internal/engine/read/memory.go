@@ -16,18 +16,18 @@ import (
 // reply needed.
 
 // shortageDuration is how long reads keep reserving memory up front after a read has run out of it.
-const shortageLasts = time.Second
+const shortageDuration = time.Second
 
 // replyStats tracks the reply memory of all reads on a node. Sizes are in bytes.
 type replyStats struct {
-	charged  atomic.Int64              // total charged by running reads
-	lackedAt atomic.Pointer[time.Time] // when a read last ran out of memory
-	largest  atomic.Int64              // largest reply buffer in the current shortage
+	charged    atomic.Int64              // total charged by running reads
+	shortageAt atomic.Pointer[time.Time] // when a read last ran out of memory
+	largest    atomic.Int64              // largest reply buffer in the current shortage
 }
 
 func (s *replyStats) inShortage() bool {
-	at := s.lackedAt.Load()
-	return at != nil && time.Since(*at) < shortageLasts
+	at := s.shortageAt.Load()
+	return at != nil && time.Since(*at) < shortageDuration
 }
 
 // replyMemory is the resp.Account for a single read. Sizes are in bytes.
@@ -38,7 +38,7 @@ type replyMemory struct {
 
 	used    int // in use by the running command
 	charged int // charged to the client until end is called
-	lacked  int // size of the charge that was rejected, or 0
+	denied  int // size of the charge that was rejected, or 0
 }
 
 func (m *replyMemory) begin(service *Service, client request.Client, grows bool) {
@@ -53,7 +53,7 @@ func (m *replyMemory) end() (mustWait bool) {
 		m.service.replies.charged.Add(-int64(m.charged))
 		m.charged = 0
 	}
-	return m.lacked > 0 && m.waitingHelps(m.lacked)
+	return m.denied > 0 && m.waitingHelps(m.denied)
 }
 
 // waitingHelps reports whether the given number of bytes could become available once other reads
@@ -105,8 +105,8 @@ func (m *replyMemory) chargeUpTo(total int) bool {
 }
 
 // fail records a memory shortage and returns false.
-func (m *replyMemory) fail(lacked int) bool {
-	m.lacked = lacked
-	m.service.replies.lackedAt.Store(new(time.Now()))
+func (m *replyMemory) fail(denied int) bool {
+	m.denied = denied
+	m.service.replies.shortageAt.Store(new(time.Now()))
 	return false
 }

@@ -32,9 +32,9 @@ type pendingRead struct {
 
 	// prepared lists the cross-partition transactions that the read must wait for. If waited is
 	// true, lockErr is the result of the most recent wait.
-	batches []partition.PendingBatch
-	waited  bool
-	lockErr error
+	prepared []partition.PreparedTransaction
+	waited   bool
+	lockErr  error
 
 	isLong bool // see long.go
 }
@@ -86,8 +86,8 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 		reader.copiedBytes -= rd.request.Size()
 		return false
 	}
-	if rd.batches != nil {
-		rd.awaitBatches()
+	if rd.prepared != nil {
+		rd.awaitPrepared()
 		return false
 	}
 	out.Err = dataset.ClientError(out.Err, rd.route.Slot)
@@ -106,13 +106,13 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 	if !rd.began.IsZero() && rd.later != nil {
 		info.Waited = time.Since(rd.began)
 	}
-	if err := rd.refusal(r); err != nil {
+	if err := rd.checkReadable(r); err != nil {
 		out.Err = err
 		return false
 	}
 	start := len(out.W.Buf)
-	rd.findEarlierBatches(r)
-	if rd.batches != nil {
+	rd.findPrepared(r)
+	if rd.prepared != nil {
 		return false
 	}
 	reader.begin(r, rd.route.Slots, rd, out)
@@ -142,7 +142,7 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 // confirm reports whether the values that were read may be sent to the client. It also fills in the
 // consistency level and partition of the receipt.
 func (rd *pendingRead) confirm(out *request.Reply, info *dataset.Receipt) bool {
-	if rd.batches != nil {
+	if rd.prepared != nil {
 		return false
 	}
 	for _, p := range rd.barriers {
@@ -155,14 +155,14 @@ func (rd *pendingRead) confirm(out *request.Reply, info *dataset.Receipt) bool {
 	if len(rd.barriers) == 1 {
 		p := rd.barriers[0]
 		info.Partition = p.partition
-		p.reader.NoteSeen(p.partition)
+		p.reader.RecordSeen(p.partition)
 	}
 	return out.Err == nil
 }
 
 // checkReadable renews the barriers. It returns an error if none of the partitions may be read, if
 // waiting for a prepared transaction failed, or if the client's timeout has expired.
-func (rd *pendingRead) refusal(r *request.Request) error {
+func (rd *pendingRead) checkReadable(r *request.Request) error {
 	readable := len(rd.barriers) == 0
 	for _, p := range rd.barriers {
 		readable = p.renew() == nil || readable

@@ -65,7 +65,7 @@ func (f *replica) startNative(t *testing.T) {
 	}
 }
 
-func TestReplicaReader_LooksAtTheKeysOnlyAfterTheBarrier(t *testing.T) {
+func TestReplicaReader_ReadsKeysOnlyAfterTheBarrier(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newReplica(t)
 		f.startNative(t)
@@ -123,7 +123,7 @@ func TestReplicaReader_LetsARESPCommandWaitInItsInput(t *testing.T) {
 	})
 }
 
-func TestReplicaReader_DropsAValueOfAReplacedReplica(t *testing.T) {
+func TestReplicaReader_DiscardsValuesFromAReplacedReplica(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newReplica(t)
 		f.endErr = partition.ErrNotHere
@@ -141,7 +141,7 @@ func TestReplicaReader_SessionReadsIncludeTheClientsOwnWrites(t *testing.T) {
 		f := newReplica(t)
 		do(f.client, f.reader.Read, f.get(wire.SessionReads))
 		enginetest.Write(t, f.data, "SET k new")
-		f.reader.NoteSeen(f.data.Partition([]byte("k")))
+		f.reader.RecordSeen(f.data.Partition([]byte("k")))
 		do(f.client, f.reader.Read, f.get(wire.SessionReads))
 		if _, written := enginetest.Lookup(f.data, "k"); f.arg < written {
 			t.Errorf("the read required log index %d, want at least %d", f.arg, written)

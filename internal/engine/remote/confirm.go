@@ -60,11 +60,11 @@ func (v *View) Confirm(reads []Read, listed bool, level wire.Consistency) (*Conf
 
 	c := &Confirmation{slots: v.Slots, partitions: map[int]checkedPartition{}, stale: map[string]bool{}}
 	for number, check := range checks {
-		result, answered := results[number]
+		result, replied := results[number]
 		if result.allChanged || len(result.changed) > 0 {
 			v.client.replicas[number].raiseLowWatermark(result.index)
 		}
-		succeeded := answered && !result.allChanged
+		succeeded := replied && !result.allChanged
 		if succeeded {
 			c.partitions[number] = checkedPartition{v.stateOf(number).since, result}
 		}
@@ -157,7 +157,7 @@ func (v *View) checkAtLeaders(checks map[int]*check, level wire.Consistency, res
 		}
 		requests[number] = c.encode(out)
 	}
-	return v.ask(kind, requests, v.timeout, func(number int, in *exchange.Reader) {
+	return v.callLeaders(kind, requests, v.timeout, func(number int, in *exchange.Reader) {
 		results[number] = decodeResult(kind, in)
 	})
 }
@@ -189,7 +189,7 @@ func (v *View) Continue(earlier *Confirmation) {
 // time after the job arrived. earlier is either nil or the Confirmation of the job's previous
 // attempt, which must have been passed to View.Continue. See "Busy keys" in the package comment for
 // the reasoning.
-func (c *Confirmation) ShowsOneMoment(keys []string, earlier *Confirmation) bool {
+func (c *Confirmation) IsConsistent(keys []string, earlier *Confirmation) bool {
 	if !slices.ContainsFunc(keys, func(key string) bool { return c.stale[key] }) {
 		return true
 	}

@@ -28,32 +28,32 @@ func (idleLeader) BeginRead(*partition.Partition, wire.Consistency, uint64, part
 // The partition split just before a script reserved it. Its log index has therefore not changed
 // since the reservation, but a coordinator that is unaware of the split has listed only half of the
 // keys. The check must detect this from the slot range.
-func TestConfirm_RefusesAListingFromBeforeASplit(t *testing.T) {
+func TestConfirm_RejectsAListingFromBeforeASplit(t *testing.T) {
 	var slots atomic.Pointer[ring.Table]
 	slots.Store(ring.Even(2))
 	p := new(partition.Partition)
 	p.SetGroup(statemachine.NewGroup(nil, 1, statemachine.State{Index: 7}))
 	set := &partition.Set{Reader: new(partition.Reader)}
 	leader := NewService(&dataset.Dataset{Node: idleLeader{}, Leadership: idleLeader{}, Set: set, Slots: &slots}, nil, nil)
-	for partitions, wantRefused := range map[int]bool{1: true, 2: false} {
+	for partitions, wantRejected := range map[int]bool{1: true, 2: false} {
 		_, last := ring.Even(partitions).Range(0)
 		request := new(check{unchanged: true, index: 7, lastSlot: int(last)}).encode(nil)
 		var out exchange.Writer
 		if err := leader.confirm(t.Context(), p, exchange.NewReader(request), &out); err != nil {
 			t.Fatal(err)
 		}
-		answer := exchange.NewReader(out)
-		answer.Number() // skip the index
-		if refused := answer.Bool(); refused != wantRefused {
+		reply := exchange.NewReader(out)
+		reply.Number() // skip the index
+		if rejected := reply.Bool(); rejected != wantRejected {
 			t.Errorf("coordinator that knows of %d partitions: allChanged = %v, want %v",
-				partitions, refused, wantRefused)
+				partitions, rejected, wantRejected)
 		}
 	}
 }
 
 // This test covers the rule described under "Busy keys" in the package comment. Keys a and b are in
 // partition 0, and key x is in partition 1.
-func TestConfirmation_ToleratesOnlyBusyKeysThatShowOneMoment(t *testing.T) {
+func TestConfirmation_AcceptsBusyKeysOnlyIfConsistent(t *testing.T) {
 	const clock = 1000
 	slots := ring.Even(2)
 	// attempt returns the Confirmation for an attempt that read its keys at index since and checked
@@ -93,7 +93,7 @@ func TestConfirmation_ToleratesOnlyBusyKeysThatShowOneMoment(t *testing.T) {
 		"expired only by the local clock":  {first, attempt(20, "a", a(0, clock+1), b(6), x(7)), false},
 		"a split between the two attempts": {first, afterSplit, false},
 	} {
-		if got := c.second.ShowsOneMoment([]string{"a", "b", "x"}, c.earlier); got != c.want {
+		if got := c.second.IsConsistent([]string{"a", "b", "x"}, c.earlier); got != c.want {
 			t.Errorf("%s: IsConsistent() = %v, want %v", name, got, c.want)
 		}
 	}

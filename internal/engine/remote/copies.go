@@ -186,13 +186,13 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 		return nil, err
 	}
 	outcome, err := v.send(c, r)
-	if err != nil || c.Entry == nil || outcome.Refused {
+	if err != nil || c.Entry == nil || outcome.Rejected {
 		return outcome, err
 	}
 	oneKey := len(r.remoteKeys)+len(r.others) == 1
-	repeatable := oneKey || outcome.Steps.Len() > 0 // the write can be replayed key by key
+	replayable := oneKey || outcome.Steps.Len() > 0 // the write can be replayed key by key
 	for key, value := range outcome.changed {
-		if !value.complete() && (v.remoteKeys[key] == nil || !repeatable) {
+		if !value.complete() && (v.remoteKeys[key] == nil || !replayable) {
 			return nil, v.FetchValues(keys...)
 		}
 	}

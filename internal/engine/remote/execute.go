@@ -53,8 +53,8 @@ type Outcome struct {
 
 	// The remaining fields apply only to writes. Rejected is the value returned by
 	// command.Applier.ApplyWithin.
-	Refused bool
-	Steps   command.Steps
+	Rejected bool
+	Steps    command.Steps
 	// changed holds the keys that the write modified. Values are included only if they are small.
 	changed map[string]*fetchedValue
 }
@@ -111,8 +111,8 @@ func (v *View) send(c *Command, r *route) (*Outcome, error) {
 		timeout += time.Duration(c.Limits.Work) * slowStepTime
 	}
 	requests := map[int]exchange.Writer{r.partition: out}
-	err := v.ask(exchange.Execute, requests, timeout, func(_ int, in *exchange.Reader) { o.read(in) })
-	if refusal, ok := errors.AsType[*wire.Error](err); ok && refusal.Status == wire.VersionMismatch {
+	err := v.callLeaders(exchange.Execute, requests, timeout, func(_ int, in *exchange.Reader) { o.read(in) })
+	if wireErr, ok := errors.AsType[*wire.Error](err); ok && wireErr.Status == wire.VersionMismatch {
 		return nil, ErrChanged
 	}
 	if err != nil || !o.stopped {
@@ -155,7 +155,7 @@ func (o *Outcome) append(out *exchange.Writer) {
 	out.Bytes(r.Bytes)
 	out.Number(uint64(o.Hits))
 	out.Number(uint64(o.Misses))
-	out.Bool(o.Refused)
+	out.Bool(o.Rejected)
 	out.Bool(o.stopped)
 	out.Int(o.Steps.Len())
 	for key, entry := range o.Steps.All() {
@@ -176,7 +176,7 @@ func (o *Outcome) read(in *exchange.Reader) {
 	r.Bytes = in.Bytes()
 	o.Hits = uint32(in.Number())
 	o.Misses = uint32(in.Number())
-	o.Refused = in.Bool()
+	o.Rejected = in.Bool()
 	o.stopped = in.Bool()
 	for n := in.Int(); n > 0 && in.Err() == nil; n-- {
 		o.Steps.Add(in.Bytes(), in.Bytes())
@@ -214,23 +214,23 @@ func (s *Service) execute(_ context.Context, p *partition.Partition, in *exchang
 	if id == 0 {
 		return s.run(p, false, in, out)
 	}
-	stored, repeated := s.slowCommands.LoadOrStore(id, &slowCommand{done: make(chan struct{})})
+	stored, isRetry := s.slowCommands.LoadOrStore(id, &slowCommand{done: make(chan struct{})})
 	c := stored.(*slowCommand)
-	if !repeated {
-		c.err = s.run(p, true, in, &c.answer)
+	if !isRetry {
+		c.err = s.run(p, true, in, &c.reply)
 		s.slowCommands.Delete(id)
 		close(c.done)
 	}
 	<-c.done
-	*out = c.answer
+	*out = c.reply
 	return c.err
 }
 
 // slowCommand shares the result of a slow command with retries of its request.
 type slowCommand struct {
-	done   chan struct{} // closed once the other fields are set
-	answer exchange.Writer
-	err    error
+	done  chan struct{} // closed once the other fields are set
+	reply exchange.Writer
+	err   error
 }
 
 // run decodes a command, executes it on temporary copies of its keys, and encodes the Outcome.
@@ -258,7 +258,7 @@ func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, ou
 	case len(args) == 0 && len(entry) > 0:
 		return x.write(entry, limits, out)
 	case len(args) == 0:
-		return exchange.ErrDamaged
+		return exchange.ErrCorrupt
 	}
 	spec, err := s.data.Commands.Resolve(args)
 	w := resp.Writer{Proto: proto}
@@ -268,13 +268,13 @@ func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, ou
 	call.SetCheckpoint(x)
 	switch {
 	case err != nil:
-		return exchange.ErrDamaged
+		return exchange.ErrCorrupt
 	case spec.Kind == command.KindRead:
 		call.Read(spec, args, &w, x, x.now, rand.Uint64()|1)
 	case spec.Wait == nil:
-		return exchange.ErrDamaged
+		return exchange.ErrCorrupt
 	case call.Probe(spec, args, &w, x, x.now):
-		x.Refused = true
+		x.Rejected = true
 		x.Result.Kind = command.ResultReply
 	default:
 		return x.write(entry, limits, out)
@@ -343,7 +343,7 @@ func (x *execution) write(entry []byte, limits command.Limits, out *exchange.Wri
 		x.Result = *r
 		x.Result.Bytes = bytes.Clone(r.Bytes)
 	})
-	x.Used, x.Refused, err = x.applier.ApplyWithin(limits, x.copies, versionAfter, entry, keep)
+	x.Used, x.Rejected, err = x.applier.ApplyWithin(limits, x.copies, versionAfter, entry, keep)
 	if err != nil {
 		return err
 	}

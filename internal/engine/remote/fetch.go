@@ -104,19 +104,19 @@ func (v *View) fetchLarge(d *remoteKey) (*fetchedValue, error) {
 
 // fetch requests keys from their leaders and stores them in v.fetched. Each reply contains at most
 // maxBytes of values. The timeout is extended by the time needed to transfer expectedBytes.
-func (v *View) fetch(keys map[int][]string, mostBytes, expectedBytes int) error {
+func (v *View) fetch(keys map[int][]string, maxBytes, expectedBytes int) error {
 	requests := map[int]exchange.Writer{}
 	for partition, names := range keys {
 		var out exchange.Writer
-		out.Int(mostBytes)
+		out.Int(maxBytes)
 		for _, key := range names {
 			out.String(key)
 		}
 		requests[partition] = out
 	}
 	timeout := v.timeout + exchange.TravelTime(expectedBytes)
-	return v.ask(exchange.Fetch, requests, timeout, func(partition int, in *exchange.Reader) {
-		v.stateOf(partition).noteRead(in.Number())
+	return v.callLeaders(exchange.Fetch, requests, timeout, func(partition int, in *exchange.Reader) {
+		v.stateOf(partition).recordRead(in.Number())
 		for _, key := range keys[partition] {
 			v.fetched[key] = readValue(in)
 		}

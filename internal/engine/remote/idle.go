@@ -31,7 +31,7 @@ func (v *View) AccessKeys(accesses []KeyAccess) error {
 		requests[number] = out
 		results[number] = append(results[number], &accesses[i].Seconds)
 	}
-	return v.ask(exchange.IdleTimes, requests, v.timeout, func(partition int, in *exchange.Reader) {
+	return v.callLeaders(exchange.IdleTimes, requests, v.timeout, func(partition int, in *exchange.Reader) {
 		v.stateOf(partition).leaderConfirmed = true
 		for _, seconds := range results[partition] {
 			*seconds = int64(in.Number())

@@ -27,7 +27,7 @@ func (v *View) Scan(only *store.Filter, cursor uint64, limit int, visit func(*st
 		out.Int(limit)
 		cursor = 0
 		requests := map[int]exchange.Writer{partition: out}
-		err = v.ask(exchange.List, requests, v.timeout, func(_ int, in *exchange.Reader) {
+		err = v.callLeaders(exchange.List, requests, v.timeout, func(_ int, in *exchange.Reader) {
 			cursor = in.Number()
 			for in.More() {
 				visit(&store.Entry{Key: in.Bytes(), Kind: uint8(in.Number()), ExpireAt: int64(in.Number())})
@@ -42,7 +42,7 @@ func (v *View) Scan(only *store.Filter, cursor uint64, limit int, visit func(*st
 func readDatabase(in *exchange.Reader) (db int, err error) {
 	db = int(int64(in.Number()))
 	if db != database.All && (db < 0 || db >= database.Count) {
-		return 0, exchange.ErrDamaged
+		return 0, exchange.ErrCorrupt
 	}
 	return db, nil
 }
@@ -53,7 +53,7 @@ func (s *Service) list(_ context.Context, p *partition.Partition, in *exchange.R
 	cursor := in.Number()
 	limit := min(in.Int(), request.LongStep)
 	if err != nil || request.CursorPartition(cursor) != p.Number {
-		return exchange.ErrDamaged
+		return exchange.ErrCorrupt
 	}
 	var entries exchange.Writer
 	out.Number(s.data.ScanPartition(&store.Filter{Database: db}, cursor, limit, func(e *store.Entry) {
@@ -75,7 +75,7 @@ func (v *View) CountKeys(db int) (counts []int64, err error) {
 	for partition := range counts {
 		requests[partition] = out
 	}
-	err = v.ask(exchange.Count, requests, v.timeout, func(partition int, in *exchange.Reader) {
+	err = v.callLeaders(exchange.Count, requests, v.timeout, func(partition int, in *exchange.Reader) {
 		counts[partition] = int64(in.Number())
 	})
 	return counts, err

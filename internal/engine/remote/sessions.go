@@ -37,7 +37,7 @@ func (l *Lookup) isLocked(locks *partition.Locks) bool { return locks.HasSession
 // commit.
 func (v *View) LookUp(lookups []Lookup) error {
 	requests := map[int]exchange.Writer{}
-	asked := map[int][]*Lookup{}
+	sent := map[int][]*Lookup{}
 	for i := range lookups {
 		l := &lookups[i]
 		local, err := v.Open(l.Partition)
@@ -58,10 +58,10 @@ func (v *View) LookUp(lookups []Lookup) error {
 		out.Number(l.Session.After)
 		out.Int(l.ReplyBytes)
 		requests[l.Partition.Number] = out
-		asked[l.Partition.Number] = append(asked[l.Partition.Number], l)
+		sent[l.Partition.Number] = append(sent[l.Partition.Number], l)
 	}
-	return v.ask(exchange.Sessions, requests, v.timeout, func(partition int, in *exchange.Reader) {
-		for _, l := range asked[partition] {
+	return v.callLeaders(exchange.Sessions, requests, v.timeout, func(partition int, in *exchange.Reader) {
+		for _, l := range sent[partition] {
 			l.New = in.Bool()
 			l.ReplyFits = in.Bool()
 			l.Result = command.Result{Status: wire.Status(in.Number()), Bytes: in.Bytes()}
@@ -99,17 +99,17 @@ func (s *Service) lookUpSessions(
 // tokens.
 func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 	requests := map[int]exchange.Writer{}
-	asked := map[int][]*request.Check{}
+	sent := map[int][]*request.Check{}
 	for _, check := range checks {
 		partition := v.Slots.Of(check.Key)
 		out := requests[partition]
 		out.Bytes(check.Key)
 		out.Number(check.Version)
 		requests[partition] = out
-		asked[partition] = append(asked[partition], check)
+		sent[partition] = append(sent[partition], check)
 	}
-	return v.ask(exchange.ResolveTokens, requests, v.timeout, func(partition int, in *exchange.Reader) {
-		for _, check := range asked[partition] {
+	return v.callLeaders(exchange.ResolveTokens, requests, v.timeout, func(partition int, in *exchange.Reader) {
+		for _, check := range sent[partition] {
 			if version := in.Number(); in.Err() == nil {
 				check.Version = version
 			}

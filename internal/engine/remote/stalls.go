@@ -55,13 +55,13 @@ func (c *Client) hasStalls() bool {
 // timeout returns how long a View waits for a reply. The timeout adapts to the network: it doubles
 // whenever a stalled partition turns out to have been merely slow, and it halves every few seconds.
 func (c *Client) timeout() time.Duration {
-	const least, halfLife = 50 * time.Millisecond, 3 * time.Second
+	const minTimeout, halfLife = 50 * time.Millisecond, 3 * time.Second
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.needed == 0 {
-		return least
+		return minTimeout
 	}
-	return max(least, c.needed>>min(time.Since(c.neededAt)/halfLife, 8))
+	return max(minTimeout, c.needed>>min(time.Since(c.neededAt)/halfLife, 8))
 }
 
 // stall marks a partition as stalled because it did not reply within timeout, and returns its
@@ -86,10 +86,10 @@ func (c *Client) probe(partition int, p *Delay, timeout time.Duration) {
 	defer cancel()
 	body := new(check{idle: true}).encode(nil)
 	call := c.exchange().Start(exchange.Request{Kind: exchange.Confirm, Partition: partition, Body: body})
-	answer, err := call.Wait(ctx)
+	reply, err := call.Wait(ctx)
 	call.Drop()
 	if err == nil {
-		c.replicas[partition].lowWatermark.Store(exchange.NewReader(answer).Number())
+		c.replicas[partition].lowWatermark.Store(exchange.NewReader(reply).Number())
 	}
 
 	c.mu.Lock()

@@ -110,7 +110,7 @@ type partitionState struct {
 	leaderConfirmed bool // the leader has passed a read barrier for IdleTimes
 }
 
-func (s *partitionState) noteRead(index uint64) {
+func (s *partitionState) recordRead(index uint64) {
 	if !s.hasRead || index < s.since {
 		s.since = index
 	}
@@ -197,7 +197,7 @@ func (v *View) beginWait(timeout time.Duration) (ctx context.Context, end func()
 
 // callLeaders sends requests to the leaders of their partitions in parallel and calls read with
 // each reply. If any request fails, it returns ErrStalled or the leader's error.
-func (v *View) ask(
+func (v *View) callLeaders(
 	kind exchange.Kind, requests map[int]exchange.Writer, timeout time.Duration,
 	read func(partition int, in *exchange.Reader),
 ) (failure error) {
@@ -223,7 +223,7 @@ func (v *View) ask(
 		body, err := call.Wait(ctx)
 		call.Drop()
 		switch {
-		case errors.Is(err, exchange.ErrNoAnswer):
+		case errors.Is(err, exchange.ErrNoReply):
 			err = v.stall(partitions[i])
 		case err == nil:
 			in := exchange.NewReader(body)
@@ -284,7 +284,7 @@ func (v *View) catchUp(p *partition.Partition) bool {
 // AwaitUnlocked must be called immediately before a key is copied from a local replica. If a
 // prepared transaction writes the key, it waits until the replica has applied that transaction.
 func (v *View) AwaitUnlocked(p *partition.Partition, key []byte) error {
-	v.stateOf(p.Number).noteRead(p.Complete())
+	v.stateOf(p.Number).recordRead(p.Complete())
 	return v.awaitFinish(p, func(l *partition.Locks) bool { return l.Writes(key) })
 }
 
@@ -328,7 +328,7 @@ const voteTimeoutFactor = 4
 // indexes in it, using 0 for an index that is unknown. It returns ErrStalled, ErrValueTooLarge, or
 // an error from transactions.Manager.Commit.
 func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) error {
-	b := coordinator.Batch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: voteTimeoutFactor * v.timeout}
+	b := coordinator.TxnBatch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: voteTimeoutFactor * v.timeout}
 	b.Owner = v.owner
 	b.Parts = make([]coordinator.Part, len(parts))
 	for i := range parts {
@@ -351,8 +351,8 @@ func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) err
 			v.stateOf(part.Partition).reserved = false
 		}
 	}
-	if silent, ok := errors.AsType[*coordinator.UnavailableError](err); ok {
-		return v.stall(silent.Partition)
+	if unavailable, ok := errors.AsType[*coordinator.UnavailableError](err); ok {
+		return v.stall(unavailable.Partition)
 	}
 	return v.blameMoves(err)
 }

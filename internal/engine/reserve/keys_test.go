@@ -45,7 +45,7 @@ func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
 	}
 }
 
-func TestKeys_LeaveAPauseForWritesThatHaveWaited(t *testing.T) {
+func TestKeys_LeaveAGapForBlockedWrites(t *testing.T) {
 	const held = 200 * time.Millisecond
 	r := newTable()
 	first := reserve(r, "a")

@@ -71,7 +71,7 @@ func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, of []posit
 	now := s.data.Node.Now()
 	for i, at := range of {
 		p := s.data.Partitions[at.partition]
-		if p.Locks() != nil && p.Pending().Wait(ctx) != nil {
+		if p.Locks() != nil && p.Prepared().Wait(ctx) != nil {
 			return nil, errRetry
 		}
 		b.times[p.Number] = now

@@ -138,14 +138,14 @@ func (x *localIndex) buildingError() error {
 
 // isUnfinished reports whether err indicates that an index is still being built.
 func isUnfinished(err error) bool {
-	refusal, ok := errors.AsType[*resp.Error](err)
-	return ok && refusal.Code == codeIndexing
+	respErr, ok := errors.AsType[*resp.Error](err)
+	return ok && respErr.Code == codeIndexing
 }
 
 // isOutOfMemory reports whether err indicates that an index does not fit in memory.
 func isOutOfMemory(err error) bool {
-	refusal, ok := errors.AsType[*resp.Error](err)
-	return ok && refusal.Code == "OOM" && strings.HasPrefix(refusal.Text, "index ")
+	respErr, ok := errors.AsType[*resp.Error](err)
+	return ok && respErr.Code == "OOM" && strings.HasPrefix(respErr.Text, "index ")
 }
 
 // isDeclined reports whether err is specific to one index, so that another index over the same
@@ -215,23 +215,23 @@ func (x *localIndex) ceiling() int64 {
 	}
 	// A new index stops early enough that it does not cause any write to be rejected or delayed.
 	slack := memory.Slack(usage.Limit())
-	affordable := usage.Data() + max(usage.Budget().Room(), slack-own)
+	affordable := usage.Data() + max(usage.Budget().Available(), slack-own)
 	return min(usage.Limit()-min(slack, own), affordable)
 }
 
 // handleNoMemory is called when the next document does not fit. It waits for eviction or garbage
 // collection if either is likely to help. Otherwise it makes searches fail and, if the index is not
 // yet established, frees it.
-func (x *localIndex) lackMemory() {
+func (x *localIndex) handleNoMemory() {
 	usage := x.data.Memory
 	canEvict := x.data.Limiter.Evictor.CanEvict()
 	if canEvict && !x.wasAdmitted() && x.allowance == 0 {
 		x.allowance = x.bytes() + x.data.Limiter.Evictable()/4
 		return
 	}
-	isOver := x.roomBelow(usage.Limit()) < 0 // unlike usage.Over, includes the current step
+	isOver := x.availableBelow(usage.Limit()) < 0 // unlike usage.Over, includes the current step
 	awaitsEviction := isOver && canEvict && (x.wasAdmitted() || x.deservesEviction())
-	awaitsCollector := x.mayHaveFitted() && usage.Budget().Room() < 0 && time.Since(x.advancedAt) < firstRetry
+	awaitsCollector := x.mayHaveFitted() && usage.Budget().Available() < 0 && time.Since(x.advancedAt) < firstRetry
 	if awaitsEviction || awaitsCollector {
 		x.obstacle = x.buildingError()
 		return
@@ -279,10 +279,10 @@ func (x *localIndex) staysFailed() bool {
 	// Free the index again, because FT.DROPINDEX may have filled it in order to list the keys.
 	x.giveUp()
 	now := x.conditions()
-	hasMoreRoom := now.spare > then.spare+memory.Slack(x.data.Memory.Limit())
+	hasMoreMemory := now.spare > then.spare+memory.Slack(x.data.Memory.Limit())
 	hasLessData := now.tableBytes < then.tableBytes/4*3
 	isDue := !then.retryAt.IsZero() && time.Now().After(then.retryAt)
-	if hasMoreRoom || hasLessData || isDue || now.eviction != then.eviction {
+	if hasMoreMemory || hasLessData || isDue || now.eviction != then.eviction {
 		x.build = build{buildingSince: time.Now(), failures: x.failures}
 		timeutil.Signal(x.wake)
 	}

@@ -49,7 +49,7 @@ func indexName(cmd *request.Command) string {
 // cursorOwner returns a string that identifies the command's database and user. A cursor can be
 // used only by the owner that opened it.
 func (c *search) cursorOwner() string {
-	user := c.command.Rights().Name
+	user := c.command.Permissions().Name
 	if origin := c.command.OnBehalfOf; origin != nil && origin.IsTrusted {
 		user = origin.User
 	}
@@ -94,7 +94,7 @@ func (c *search) writeFirstPage(r *round) error {
 	}
 	r.request.WritePage(c.w, page, int64(id))
 	if c.w.Exceeded() { // the client will never receive the ID
-		_, _ = c.askCursor(cursorDelete, &cursorRequest{id: id, owner: opened.owner})
+		_, _ = c.callCursor(cursorDelete, &cursorRequest{id: id, owner: opened.owner})
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (c *search) executeCursor() error {
 	if err = cmp.Or(c.run(defaultTimeout), err); err != nil {
 		return err
 	}
-	_, err = c.askCursor(cursorDelete, &c.read.cursorRequest)
+	_, err = c.callCursor(cursorDelete, &c.read.cursorRequest)
 	switch err {
 	case nil:
 		c.w.OK()
@@ -164,7 +164,7 @@ func (c *search) parseCursor() (deletes bool, err error) {
 // fetchPage fetches the cursor's query and next rows in preparation for the next round.
 func (c *search) fetchPage() error {
 	read := c.read
-	in, err := c.askCursor(cursorFetch, &read.cursorRequest)
+	in, err := c.callCursor(cursorFetch, &read.cursorRequest)
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (c *search) writeNextPage(r *round) error {
 	if c.w.Exceeded() {
 		return nil // the client gets an error and can retry with a lower COUNT
 	}
-	in, err := c.askCursor(cursorAdvance, &read.cursorRequest)
+	in, err := c.callCursor(cursorAdvance, &read.cursorRequest)
 	if err == nil && in.Bool() {
 		return nil
 	}
@@ -228,10 +228,10 @@ func (c *search) restartRead() error {
 
 // callCursor sends a request to the node that holds the cursor, which may be this node, and returns
 // the reply.
-func (s *Service) askCursor(operation int, r *cursorRequest) (*exchange.Reader, error) {
+func (s *Service) callCursor(operation int, r *cursorRequest) (*exchange.Reader, error) {
 	body := r.encode(operation)
-	if answer, err := s.cursors.serve(exchange.NewReader(body)); len(answer) > 0 {
-		return exchange.NewReader(answer), err
+	if reply, err := s.cursors.serve(exchange.NewReader(body)); len(reply) > 0 {
+		return exchange.NewReader(reply), err
 	}
 	failure := errCursorRead
 	t := s.data.Node.Transactions()
@@ -244,11 +244,11 @@ func (s *Service) askCursor(operation int, r *cursorRequest) (*exchange.Reader, 
 		}
 		ctx, cancel := context.WithTimeout(s.data.Ctx, cursorTimeout)
 		call := t.Exchange.Start(exchange.Request{Kind: exchange.Cursor, To: member.ID, Body: body})
-		answer, err := call.Wait(ctx)
+		reply, err := call.Wait(ctx)
 		call.Drop()
 		cancel()
-		if len(answer) > 0 {
-			return exchange.NewReader(answer), nil
+		if len(reply) > 0 {
+			return exchange.NewReader(reply), nil
 		}
 		if err != nil {
 			failure = errCursorNode

@@ -30,7 +30,7 @@ func (r *round) atCut(ctx context.Context, run func() error) error {
 	defer func() { r.index = current }()
 	err := r.beginCut(ctx)
 	if isDeclined(err) {
-		err = r.beginCutOfStandIn(ctx, err)
+		err = r.beginFallbackCut(ctx, err)
 	}
 	if err != nil {
 		return err
@@ -63,11 +63,11 @@ func (r *round) beginCut(ctx context.Context) error {
 // beginFallbackCut is like beginCut, but uses the old index while its replacement is being built.
 // If the old index cannot return complete results, it returns declineErr, the error from the new
 // index.
-func (r *round) beginCutOfStandIn(ctx context.Context, refusal error) error {
+func (r *round) beginFallbackCut(ctx context.Context, declineErr error) error {
 	altered := r.index.schema
-	old := r.standIn(r.index)
+	old := r.fallback(r.index)
 	if old == nil || r.fieldsNeeded(true) > len(old.schema.Fields) {
-		return refusal
+		return declineErr
 	}
 	needsAddedText := r.fieldsNeeded(false) > len(old.schema.Fields)
 	r.index = old
@@ -82,17 +82,17 @@ func (r *round) beginCutOfStandIn(ctx context.Context, refusal error) error {
 		return err
 	}
 	defer r.endCut()
-	if old.seeksAddedText() && !isUnfinished(refusal) {
+	if old.seeksAddedText() && !isUnfinished(declineErr) {
 		return old.buildingError() // makes the search retry
 	}
-	return refusal
+	return declineErr
 }
 
-func (r *round) fieldsNeeded(lacksNoText bool) int {
+func (r *round) fieldsNeeded(noTextMissing bool) int {
 	if r.request == nil {
 		return len(r.index.schema.Fields)
 	}
-	return r.request.FieldsNeeded(lacksNoText)
+	return r.request.FieldsNeeded(noTextMissing)
 }
 
 func (r *round) hasOwnTrackers() bool { return r.tables != &r.index.tables }

@@ -280,7 +280,7 @@ func (x *localIndex) catchUpSome(b *barrier) error {
 		x.refreshBelowLimit(x.scanSome(scanning))
 	case left > 0: // deletions in the backlog may free memory
 	case !x.refreshPostponed() && len(changed) == 0 && !keysOnly:
-		x.lackMemory()
+		x.handleNoMemory()
 	}
 	return x.obstacle
 }
@@ -291,7 +291,7 @@ func (x *localIndex) catchUpSome(b *barrier) error {
 func (x *localIndex) refreshBelowLimit(storedKeys []string) {
 	limit := min(x.data.Memory.Limit(), x.ceiling())
 	for _, key := range storedKeys {
-		x.refresh(key, x.roomBelow(limit))
+		x.refresh(key, x.availableBelow(limit))
 	}
 }
 
@@ -301,8 +301,8 @@ func (x *localIndex) refreshBelowLimit(storedKeys []string) {
 func (x *localIndex) refreshPostponed() bool {
 	for range min(x.postponed.Len(), keysPerStep) {
 		key, tooLittle, _ := x.postponed.Min()
-		room := x.roomBelow(x.ceiling())
-		if room <= tooLittle || !x.refresh(key, room) {
+		available := x.availableBelow(x.ceiling())
+		if available <= tooLittle || !x.refresh(key, available) {
 			return false
 		}
 	}
@@ -311,7 +311,7 @@ func (x *localIndex) refreshPostponed() bool {
 
 // availableBelow returns how many bytes the next document may use without taking the node's data
 // above limit.
-func (x *localIndex) roomBelow(limit int64) int64 {
+func (x *localIndex) availableBelow(limit int64) int64 {
 	if x.failure != nil {
 		return 0
 	}
@@ -325,7 +325,7 @@ func (x *localIndex) roomBelow(limit int64) int64 {
 // refresh updates the index to reflect the current state of one document in its table. All changes
 // to the index go through this method. If the document needs more than available bytes, refresh
 // postpones it and returns false.
-func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
+func (x *localIndex) refresh(storedKey string, available int64) (fits bool) {
 	x.postponed.Delete(storedKey)
 	stored := []byte(storedKey)
 	r, slot := x.ownerOf(stored)
@@ -337,7 +337,7 @@ func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 	read := x.readDocument(r, stored, r.now, func(d index.Document) {
 		x.added.check(d)
 		before := x.index.Bytes()
-		fits = room > 0 && x.index.Set(key, slot, d, room)
+		fits = available > 0 && x.index.Set(key, slot, d, available)
 		if fits {
 			x.bytesPerKey = max(x.index.Bytes()-before, x.bytesPerKey*31/32)
 		}
@@ -352,7 +352,7 @@ func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 		x.index.Delete(key)
 		return true
 	case !fits:
-		x.postponed.Set(storedKey, room)
+		x.postponed.Set(storedKey, available)
 	}
 	return fits
 }

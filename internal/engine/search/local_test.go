@@ -73,7 +73,7 @@ func (f fixture) startRound() *round {
 	for i := range all {
 		all[i].partition = i
 	}
-	r := f.service.newRound(f.Context(), question{noted: all}, unlimitedAccount{})
+	r := f.service.newRound(f.Context(), subquery{assigned: all}, unlimitedAccount{})
 	r.index = f.index
 	if err := r.start(slots); err != nil {
 		f.Fatal(err)
@@ -114,7 +114,7 @@ func (f fixture) expect(want string) {
 }
 
 // The writes are made from inside the query, so the test would deadlock if they waited for it.
-func TestQuery_DelaysNoWriteAndKeepsItsCut(t *testing.T) {
+func TestQuery_DoesNotBlockWritesAndKeepsItsCut(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		f.write("HSET doc:changed n 1")
 		f.write("HSET doc:deleted n 2")
@@ -147,7 +147,7 @@ func TestQuery_SharesACutWhileNoDocumentChanges(t *testing.T) {
 	})
 }
 
-func TestQuery_KeepsItsTimeoutBehindASlowQuery(t *testing.T) {
+func TestQuery_TimesOutBehindASlowQuery(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		err := f.query(f.Context(), func(func() string) {
 			f.write("HSET doc:a n 1")
@@ -166,7 +166,7 @@ func TestQuery_KeepsItsTimeoutBehindASlowQuery(t *testing.T) {
 
 func TestLoad_FailsTheSearchIfADocumentIsMissing(t *testing.T) {
 	inBothModes(t, func(f fixture) {
-		r := f.service.newRound(f.Context(), question{}, nil)
+		r := f.service.newRound(f.Context(), subquery{}, nil)
 		r.index = f.index
 		r.tables = &f.index.tables
 		r.barrier = new(barrier)
@@ -177,7 +177,7 @@ func TestLoad_FailsTheSearchIfADocumentIsMissing(t *testing.T) {
 	})
 }
 
-func TestMeter_EndsTheSearchOfAClosedConnection(t *testing.T) {
+func TestMeter_AbortsTheSearchWhenTheConnectionCloses(t *testing.T) {
 	m := &meter{ctx: t.Context(), limits: command.Limits{Work: math.MaxInt64}, client: new(request.ClientState)}
 	if err := m.spend(checkInterval); err != nil {
 		t.Fatalf("spend on an open connection = %v, want nil", err)
@@ -191,7 +191,7 @@ func TestMeter_EndsTheSearchOfAClosedConnection(t *testing.T) {
 // While a slow aggregation is loading documents, the test modifies them and runs a second query.
 // The aggregation must release the index so that the second query sees the new values, while its
 // own sums still reflect the old values.
-func TestQuery_LetsOthersPassAndKeepsItsCut(t *testing.T) {
+func TestQuery_YieldsTheIndexAndKeepsItsCut(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		for i := range 3 {
 			f.write("HSET doc:%d n %d other %d", i, 1<<i, 10<<i)
@@ -201,8 +201,8 @@ func TestQuery_LetsOthersPassAndKeepsItsCut(t *testing.T) {
 		r.kind = rows.Aggregate
 		r.args = strings.Fields("* LOAD 1 @other GROUPBY 0 REDUCE SUM 1 @n AS n REDUCE SUM 1 @other AS other")
 		r.work = slowWork
-		for i := range r.noted {
-			r.noted[i].index = math.MaxUint64
+		for i := range r.assigned {
+			r.assigned[i].index = math.MaxUint64
 		}
 		loads := 0
 		r.Load = func(key string, use func(index.Document)) {
@@ -223,7 +223,7 @@ func TestQuery_LetsOthersPassAndKeepsItsCut(t *testing.T) {
 		}
 		var w resp.Writer
 		err := r.atCut(f.Context(), func() error {
-			_, err := r.answerAtCut()
+			_, err := r.runAtCut()
 			return cmp.Or(err, r.request.Reply(&w, r.results, &r.Scope, 0))
 		})
 		words := strings.Fields(string(w.Buf))
@@ -278,7 +278,7 @@ func TestQuery_FailsWithIndexingUntilTheIndexIsComplete(t *testing.T) {
 
 // Deleting most of the documents makes the index sparse, which triggers a rebuild. Queries must use
 // the old index until the new one is complete.
-func TestIndex_StandsInWhileItsSparseMemoryIsReplaced(t *testing.T) {
+func TestIndex_ServesQueriesDuringASparseRebuild(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		const documents = 40
 		name := func(i int) string { return fmt.Sprint("doc:", i, strings.Repeat("x", 40<<10)) }
@@ -334,8 +334,8 @@ func (f fixture) run(kind rows.Command, args string) (reply string, overtook boo
 		r.args = append(r.args, strings.ReplaceAll(arg, "·", " "))
 	}
 	r.barrier.mayOvertake = true
-	for i := range r.noted {
-		r.noted[i].index = math.MaxUint64
+	for i := range r.assigned {
+		r.assigned[i].index = math.MaxUint64
 	}
 	if err := r.parse(); err != nil {
 		f.Fatal(err)
@@ -344,7 +344,7 @@ func (f fixture) run(kind rows.Command, args string) (reply string, overtook boo
 	defer cancel()
 	var w resp.Writer
 	err := r.atCut(ctx, func() error {
-		if _, err := r.answerAtCut(); err != nil {
+		if _, err := r.runAtCut(); err != nil {
 			return err
 		}
 		return r.request.Reply(&w, r.results, &r.Scope, 0)
@@ -358,7 +358,7 @@ func (f fixture) run(kind rows.Command, args string) (reply string, overtook boo
 // While a slow query holds the index, documents are changed, deleted, added and expired. Each kind
 // of search must overtake the slow query and return the same reply that it returns after the index
 // has caught up. If too many documents have changed, a search must wait instead.
-func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
+func TestQuery_OvertakesASlowMatchWithTheSameResult(t *testing.T) {
 	requests := map[string]rows.Command{
 		"red|fox WITHSCORES":                                                           rows.Search,
 		"-fox SORTBY n DESC LIMIT 1 3":                                                 rows.Search,
@@ -427,7 +427,7 @@ func (f fixture) startPartialBuild(number int) {
 
 // A stream of overlapping slow queries on the other partitions must not starve the scan of a newly
 // arrived replica.
-func TestBuild_OfANewReplicaEndsDespiteSlowQueries(t *testing.T) {
+func TestBuild_OfANewReplicaFinishesDespiteSlowQueries(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		x := f.index
 		arriving := x.data.Slots.Load().Of([]byte("doc:{a}"))

@@ -30,10 +30,10 @@ import (
 // These are the possible outcomes of an exchange.Search request. An INDEXING error is followed by
 // the numbers of the partitions that the node can still search.
 const (
-	outcomeAnswer   = iota // the body depends on the action
+	outcomeResult   = iota // the body depends on the action
 	outcomeConflict        // errConflict
 	outcomeRetry           // errRetry
-	outcomeRefusal         // the body holds an error code and text for the client
+	outcomeError           // the body holds an error code and text for the client
 )
 
 // leaseFlag is set in the encoded action if subquery.useLease is true. It requires cluster version 4.
@@ -53,14 +53,14 @@ func (r *round) send(to share) *exchange.Call {
 	out = varint.AppendStrings(out, r.args)
 	out.Number(r.pause)
 	out.Int(r.partitions)
-	out = appendPositions(out, to.noted)
+	out = appendPositions(out, to.assigned)
 	if r.kind == rows.Aggregate {
 		out = varint.AppendStrings(out, r.documents)
 	}
 	if r.Statistics != nil {
 		out = r.Statistics.Append(out)
 	}
-	request := exchange.Request{Kind: exchange.Search, Partition: to.noted[0].partition, Body: out}
+	request := exchange.Request{Kind: exchange.Search, Partition: to.assigned[0].partition, Body: out}
 	// A request without a destination follows the partition's leader if the leadership changes.
 	if !to.isLeader {
 		request.To = to.node
@@ -68,12 +68,12 @@ func (r *round) send(to share) *exchange.Call {
 	return r.data.Node.Transactions().Exchange.Start(request)
 }
 
-func decodeQuestion(in *exchange.Reader) question {
+func decodeSubquery(in *exchange.Reader) subquery {
 	code := in.Number()
 	if code&^leaseFlag > uint64(actionPage) {
 		in.Fail()
 	}
-	q := question{
+	q := subquery{
 		action:     action(code &^ leaseFlag),
 		useLease:   code&leaseFlag != 0,
 		database:   int(in.AtMost(database.Count - 1)),
@@ -83,7 +83,7 @@ func decodeQuestion(in *exchange.Reader) question {
 		pause:      in.Number(),
 		partitions: in.Int(),
 	}
-	q.noted = readPositions(in, q.partitions)
+	q.assigned = readPositions(in, q.partitions)
 	if q.kind == rows.Aggregate {
 		q.documents = in.Strings()
 	}
@@ -117,8 +117,8 @@ func (r *round) await(call *exchange.Call, from share) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(r.ctx, 10*retryDelay)
 		body, err := call.Wait(ctx)
 		cancel()
-		mayAnswer := r.ctx.Err() == nil && r.data.Node.Transactions().Network.Reaches(from.node)
-		if err != exchange.ErrNoAnswer || !mayAnswer {
+		mayReply := r.ctx.Err() == nil && r.data.Node.Transactions().Network.Reaches(from.node)
+		if err != exchange.ErrNoReply || !mayReply {
 			return body, err
 		}
 	}
@@ -140,7 +140,7 @@ func (r *round) receive(call *exchange.Call, from share) error {
 		r.seen[at.partition].Store(at.index)
 	}
 	switch outcome {
-	case outcomeAnswer:
+	case outcomeResult:
 		return r.collect(in.Rest())
 	case outcomeConflict:
 		return errConflict
@@ -148,39 +148,39 @@ func (r *round) receive(call *exchange.Call, from share) error {
 		return errRetry
 	}
 	code := string(in.Bytes())
-	refusal := resp.NewError(code, string(in.Bytes()))
+	peerErr := resp.NewError(code, string(in.Bytes()))
 	var searchable []int
 	for in.More() {
 		searchable = append(searchable, in.Int())
 	}
-	return r.routes.check(from.node, refusal, searchable)
+	return r.routes.check(from.node, peerErr, searchable)
 }
 
 // subqueryID identifies a subquery received from another node.
-type questionID struct {
+type subqueryID struct {
 	from   ring.NodeID
 	number uint64
 }
 
 // serve is the exchange.Handler for requests from other nodes.
-func (s *Service) serve(r exchange.Request, reply exchange.Answer) {
+func (s *Service) serve(r exchange.Request, reply exchange.ReplyFunc) {
 	work := func() {
-		answer := s.serveDefinitions
+		handle := s.serveDefinitions
 		in := exchange.NewReader(r.Body)
 		if r.Kind == exchange.Search {
 			// The sender retries a request that takes a long time. Ignore the duplicates, because
 			// one reply satisfies all of them.
-			id := questionID{r.From, in.Number()}
+			id := subqueryID{r.From, in.Number()}
 			if _, running := s.serving.LoadOrStore(id, nil); running {
 				return
 			}
 			defer s.serving.Delete(id)
-			answer = s.serveSearch
+			handle = s.serveSearch
 		}
 		if r.Kind == exchange.Cursor {
-			answer = s.cursors.serve
+			handle = s.cursors.serve
 		}
-		body, err := answer(in)
+		body, err := handle(in)
 		reply(body, transactions.WireError(err))
 	}
 	s.mu.Lock()
@@ -196,7 +196,7 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 	var account budget.Account
 	account.Open(s.data.Buffers)
 	defer account.Close()
-	r := s.newRound(ctx, decodeQuestion(in), &account)
+	r := s.newRound(ctx, decodeSubquery(in), &account)
 	if in.More() {
 		r.sum.Merge(&in.Reader)
 		r.Statistics = &r.sum
@@ -204,26 +204,26 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
-	body, err := r.answerPeer()
+	body, err := r.runForPeer()
 
 	var positions []position
 	if err == nil || err == errConflict {
-		for _, at := range r.noted {
+		for _, at := range r.assigned {
 			positions = append(positions, position{at.partition, s.data.Partitions[at.partition].Raft().Visible()})
 		}
 	}
 	out := appendPositions(nil, positions)
-	refusal, isRefused := errors.AsType[*resp.Error](err)
+	respErr, isRespErr := errors.AsType[*resp.Error](err)
 	switch {
 	case err == nil:
-		out.Int(outcomeAnswer)
+		out.Int(outcomeResult)
 		out = append(out, body...)
 	case err == errConflict:
 		out.Int(outcomeConflict)
-	case isRefused && s.data.Ctx.Err() == nil:
-		out.Int(outcomeRefusal)
-		out.String(refusal.Code)
-		out.String(refusal.Text)
+	case isRespErr && s.data.Ctx.Err() == nil:
+		out.Int(outcomeError)
+		out.String(respErr.Code)
+		out.String(respErr.Text)
 		if isUnfinished(err) {
 			for _, number := range r.index.status.Load().searchable {
 				out.Int(number)
@@ -237,7 +237,7 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 
 // runForPeer executes this node's part of a round that another node is coordinating, and returns
 // the encoded result.
-func (r *round) answerPeer() (body []byte, err error) {
+func (r *round) runForPeer() (body []byte, err error) {
 	slots := r.data.Slots.Load()
 	if slots.Len() != r.partitions {
 		return nil, errRetry // one of the two nodes has not seen a split yet
@@ -255,11 +255,11 @@ func (r *round) answerPeer() (body []byte, err error) {
 	if err := r.parse(); err != nil {
 		return nil, err
 	}
-	body, err = r.answer()
+	body, err = r.runLocal()
 	if err != nil {
 		return nil, err
 	}
-	if r.action.givesRows() {
+	if r.action.returnsRows() {
 		body = r.results[0].Append(nil)
 		if r.limits.Reply > 0 && int64(len(body)) > r.limits.Reply {
 			return nil, command.ErrReplyLimit

@@ -58,7 +58,7 @@ const (
 	// maxTrackedBytes limits the total memory of an index's trackers, which consists of recorded
 	// keys and values pinned for queries. If it is exceeded, the index rescans the table instead of
 	// slowing down writers.
-	maxNotedBytes = 64 << 20
+	maxTrackedBytes = 64 << 20
 	// scanEnd is the upper bound of store.Table.Scan cursors.
 	scanEnd = 1 << 48
 
@@ -133,7 +133,7 @@ func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
 	o := store.TrackOptions{
 		Database: x.database,
 		Kind:     store.KindHash,
-		MaxBytes: maxNotedBytes / int64(x.data.Slots.Load().Len()),
+		MaxBytes: maxTrackedBytes / int64(x.data.Slots.Load().Len()),
 		Wake:     x.wake,
 		OnSplit:  func(child int) { x.trackChild(r, child) },
 	}

@@ -46,7 +46,7 @@ var errTimeout = resp.Err("Timeout limit was reached: narrow the query, or raise
 // is executed as a series of attempts, called rounds, each of which queries every partition once.
 type search struct {
 	*Service
-	question // excludes the fields that are set per round
+	subquery // excludes the fields that are set per round
 	command  *request.Request
 	client   request.Client
 	started  time.Time
@@ -60,13 +60,13 @@ type search struct {
 
 func (s *Service) newSearch(r *request.Request, client request.Client, a action) *search {
 	cmd := &r.Commands[0]
-	q := question{
+	q := subquery{
 		action: a, database: r.Database, kind: kindOf(cmd.Spec),
 		args: resp.Words(cmd.Args[2:]),
 		// Keys are listed in order to delete them, and a write must not rely on a lease.
 		useLease: a != actionKeys && s.data.LeaderLevel(r) == wire.Lease,
 	}
-	return &search{Service: s, question: q, command: r, client: client, started: time.Now()}
+	return &search{Service: s, subquery: q, command: r, client: client, started: time.Now()}
 }
 
 func kindOf(spec *command.Spec) rows.Command {
@@ -140,7 +140,7 @@ func (c *search) run(timeout time.Duration) error {
 			return err
 		}
 	}
-	return cmp.Or[error](c.routes.refusal, request.ErrSearchIncomplete)
+	return cmp.Or[error](c.routes.declineErr, request.ErrSearchIncomplete)
 }
 
 // pausedRound executes a round while the coordinator is paused, so that no new transaction can
@@ -164,14 +164,14 @@ func (c *search) pausedRound(ctx context.Context) error {
 // round sends the subquery to every partition once. If all the results are valid, it completes the
 // search.
 func (c *search) round(ctx context.Context, action action, pause uint64) error {
-	r := c.newRound(ctx, c.question, c.client)
+	r := c.newRound(ctx, c.subquery, c.client)
 	defer func() { r.account.Give(r.charged) }()
 	r.client = c.client.State()
 	r.action = action
 	r.pause = pause
 	slots := c.data.Slots.Load()
 	r.routes = &c.routes
-	if err := r.notePositions(slots); err != nil {
+	if err := r.assignPartitions(slots); err != nil {
 		return err
 	}
 	if err := r.start(slots); err != nil {
@@ -184,13 +184,13 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 		// Gather cluster-wide statistics first. BM25 scores from different nodes would not be
 		// comparable if each node used its own statistics.
 		r.action = actionStatistics
-		if err := r.askAll(); err != nil {
+		if err := r.queryAll(); err != nil {
 			return err
 		}
 		r.Statistics = &r.sum
 		r.action = actionRows
 	}
-	if err := r.askAll(); err != nil {
+	if err := r.queryAll(); err != nil {
 		return err
 	}
 	switch action {
@@ -238,15 +238,15 @@ func (r *round) resolve(command *request.Request) error {
 
 // queryAll runs the subquery on this node and the other nodes concurrently, and collects the
 // results. If it returns an error, the results must not be used.
-func (r *round) askAll() (err error) {
+func (r *round) queryAll() (err error) {
 	calls := make([]*exchange.Call, len(r.remote))
 	for i, to := range r.remote {
 		calls[i] = r.send(to)
 		defer calls[i].Drop()
 	}
-	if len(r.noted) > 0 {
+	if len(r.assigned) > 0 {
 		var body []byte
-		body, err = r.answer()
+		body, err = r.runLocal()
 		err = r.routes.check(r.self(), err, r.index.status.Load().searchable)
 		if body != nil && err == nil {
 			err = r.collect(body)

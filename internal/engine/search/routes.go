@@ -15,14 +15,14 @@ type routes struct {
 	declined map[ring.NodeID][]int
 	// declineErr is the reason that the nodes declined. It is an OOM error only if they all ran out
 	// of memory.
-	refusal error
+	declineErr error
 }
 
 // share is the set of partitions that a round assigns to another node.
 type share struct {
 	node     ring.NodeID
 	isLeader bool // whether node leads the first partition
-	noted    []position
+	assigned []position
 }
 
 // check inspects the error that a node returned. If the node declined because its index is
@@ -33,9 +33,9 @@ func (t *routes) check(node ring.NodeID, err error, searchable []int) error {
 		return err
 	}
 	if len(t.declined) == 0 || isUnfinished(err) {
-		t.refusal = err
+		t.declineErr = err
 	}
-	if _, isRepeated := t.declined[node]; isRepeated {
+	if _, declinedBefore := t.declined[node]; declinedBefore {
 		searchable = nil // otherwise the search could retry this node forever
 	}
 	if t.declined == nil {
@@ -61,18 +61,18 @@ func (r *round) self() (node ring.NodeID) {
 
 // assignPartitions assigns each partition to a node and records a committed log index for it. It
 // fails if all of a partition's nodes have declined.
-func (r *round) notePositions(slots *ring.Table) error {
+func (r *round) assignPartitions(slots *ring.Table) error {
 	r.partitions = slots.Len()
 	self := r.self()
 	for _, p := range r.data.Partitions[:r.partitions] {
 		node, found := r.chooseNode(p, self)
 		if !found {
-			return r.routes.refusal
+			return r.routes.declineErr
 		}
 		at := position{p.Number, r.seen[p.Number].Load()}
 		if node == self {
 			at.index = max(at.index, p.Raft().Visible())
-			r.noted = append(r.noted, at)
+			r.assigned = append(r.assigned, at)
 			continue
 		}
 		i := slices.IndexFunc(r.remote, func(s share) bool { return s.node == node })
@@ -81,7 +81,7 @@ func (r *round) notePositions(slots *ring.Table) error {
 			leader := r.data.Node.Transactions().Leader(p.Number)
 			r.remote = append(r.remote, share{node: node, isLeader: node == leader})
 		}
-		r.remote[i].noted = append(r.remote[i].noted, at)
+		r.remote[i].assigned = append(r.remote[i].assigned, at)
 	}
 	return nil
 }

@@ -100,12 +100,12 @@ func (s *Service) reconcile(p *partition.Partition) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defined := map[*localIndex]bool{}
-	standsIn := map[*localIndex]bool{}
+	isFallback := map[*localIndex]bool{}
 	olderIsBuilding := false
 	for _, x := range all {
 		defined[x] = true
 		old := s.predecessorLocked(x)
-		standsIn[old] = true
+		isFallback[old] = true
 		if x.isRestored {
 			x.isQueued.Store(olderIsBuilding)
 		}
@@ -120,7 +120,7 @@ func (s *Service) reconcile(p *partition.Partition) error {
 		// than the one that was just read.
 		wasUsed := x.used.Swap(false) && !x.status.Load().Failed
 		x.obsolete.Store(!defined[x])
-		if !defined[x] && !standsIn[x] && !wasUsed {
+		if !defined[x] && !isFallback[x] && !wasUsed {
 			x.stop()
 			delete(s.indexes, id)
 		}

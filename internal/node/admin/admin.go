@@ -104,8 +104,8 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 		return a.change(ctx, &meta.Resume{}, "")
 	case wire.AdminTransfer:
 		changed, err := a.Transfer(ctx, *r.Partition, node)
-		if refusal, ok := errors.AsType[*wire.Error](err); ok {
-			err = wire.NewError(refusal.Status, a.Meta.WithNames(refusal.Text))
+		if rejection, ok := errors.AsType[*wire.Error](err); ok {
+			err = wire.NewError(rejection.Status, a.Meta.WithNames(rejection.Text))
 		}
 		if err != nil {
 			return nil, err

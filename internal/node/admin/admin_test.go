@@ -25,7 +25,7 @@ type archive struct{ err error }
 
 func (a archive) Claim(context.Context, string) error { return a.err }
 
-func TestExecute_RequestsBecomeCommandsOfTheMetaGroup(t *testing.T) {
+func TestExecute_RequestsBecomeMetaGroupCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		loop := raftgroup.NewLoop(raftgroup.Options{})
 		r := metagroup.New(loop, rand.Reader, nowMs)
@@ -57,7 +57,7 @@ func TestExecute_RequestsBecomeCommandsOfTheMetaGroup(t *testing.T) {
 	})
 }
 
-func TestExecute_NodeWithoutAClusterRefuses(t *testing.T) {
+func TestExecute_FailsOnANodeWithoutACluster(t *testing.T) {
 	if _, err := new(Executor).Execute(t.Context(), []byte(`{"op":"pause"}`)); !errors.Is(err, nodeapi.ErrNotClustered) {
 		t.Error(err)
 	}
@@ -67,7 +67,7 @@ func TestExecute_NodeWithoutAClusterRefuses(t *testing.T) {
 type supervisor struct{ raftgroup.DiskMonitor }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}
-func (supervisor) Refusal(uint32) error            { return errors.New("no leader") }
+func (supervisor) RoutingError(uint32) error       { return errors.New("no leader") }
 func (supervisor) Changed(uint32)                  {}
 func (supervisor) Maintain()                       {}
 

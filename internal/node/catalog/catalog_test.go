@@ -30,7 +30,7 @@ func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	return r, peers.NewNetwork(meta.Describe{ID: self}, r, nil, nil, nil)
 }
 
-func TestLibraries_ChangeNeedsTheCurrentRevisionAndCountsOncePerWrite(t *testing.T) {
+func TestLibraries_SetNeedsTheCurrentRevisionAndRecordsItsWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := start(t)
 		for name, l := range map[string]*Libraries{
@@ -84,7 +84,7 @@ func TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult(t *testing.T) {
 	})
 }
 
-func TestVersions_OffsetNeverFallsAndIsStoredInTheMetaGroup(t *testing.T) {
+func TestVersions_OffsetNeverDecreasesAndIsStoredInTheMetaGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := start(t)
 		v := Versions{Meta: r, Network: network}
@@ -102,7 +102,7 @@ func TestVersions_OffsetNeverFallsAndIsStoredInTheMetaGroup(t *testing.T) {
 type supervisor struct{ raftgroup.DiskMonitor }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}
-func (supervisor) Refusal(uint32) error            { return errors.New("no leader") }
+func (supervisor) RoutingError(uint32) error       { return errors.New("no leader") }
 func (supervisor) Changed(uint32)                  {}
 func (supervisor) Maintain()                       {}
 

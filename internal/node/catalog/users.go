@@ -47,7 +47,7 @@ func (u *Users) SyncUsers(ctx context.Context) error {
 	if !u.Meta.Sync(ctx, peers.CallTimeout) {
 		return errUsersUnconfirmed
 	}
-	for view := u.Meta.View(); lacks(view, known); view = u.Meta.View() {
+	for view := u.Meta.View(); isBehind(view, known); view = u.Meta.View() {
 		again := &meta.SetUsers{Document: view.UsersDoc, Seen: view.UsersRevision}
 		if _, err := u.Meta.TryPropose(ctx, again); err != nil {
 			return errUsersUnconfirmed
@@ -58,7 +58,7 @@ func (u *Users) SyncUsers(ctx context.Context) error {
 }
 
 // isBehind reports whether view contains neither the given users nor a later revision.
-func lacks(view *meta.State, users wire.UsersUpdate) bool {
+func isBehind(view *meta.State, users wire.UsersUpdate) bool {
 	if view.UsersRevision == users.Revision {
 		return view.UsersDoc != users.Document
 	}
@@ -74,7 +74,7 @@ func (u *Users) Run(ctx context.Context) {
 			return
 		case <-u.Clock.Next(time.Second):
 		}
-		if lacks(u.Meta.View(), u.Copy.Newest()) {
+		if isBehind(u.Meta.View(), u.Copy.Newest()) {
 			// Usually the replica is merely lagging. After an error, the next iteration tries
 			// again.
 			_ = u.SyncUsers(ctx)

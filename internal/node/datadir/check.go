@@ -85,8 +85,8 @@ func inspect(fs vfs.FS, dir string) (*inspection, error) {
 		return nil, err
 	}
 	if known {
-		for _, look := range []func() error{in.readWatermarks, in.snapshots, in.log, in.joins, in.unknownFiles} {
-			if err := look(); err != nil {
+		for _, check := range []func() error{in.readWatermarks, in.snapshots, in.log, in.checkContinuity, in.unknownFiles} {
+			if err := check(); err != nil {
 				return nil, inDir(dir, err)
 			}
 		}
@@ -117,7 +117,7 @@ func (in *inspection) identity() (known bool, err error) {
 	case errors.Is(err, ErrNewerFormat):
 		in.addUnusable(path, err, useNewerVersion)
 		return false, nil
-	case errors.Is(err, ErrDamaged):
+	case errors.Is(err, ErrCorrupt):
 		in.addUnusable(path, err, restore+"; the file never changes, so any copy will do")
 		return false, nil
 	case err != nil:
@@ -136,7 +136,7 @@ func (in *inspection) readWatermarks() (err error) {
 	switch {
 	case errors.Is(err, ErrNewerFormat):
 		in.addUnusable(path, err, useNewerVersion)
-	case errors.Is(err, ErrDamaged):
+	case errors.Is(err, ErrCorrupt):
 		in.add(Finding{
 			Severity: SevRepairable, File: path, What: err.Error(),
 			Repair: []string{"move it to " + damagedDir + "/; the next snapshot recreates it"},
@@ -172,9 +172,9 @@ func (in *inspection) snapshots() error {
 		for _, file := range c.Files {
 			info, err := snapshot.Verify(in.fs, file.Path)
 			if err == nil {
-				err = in.ours(info)
+				err = in.checkOwner(info)
 			}
-			in.noteSnapshot(file, info, err)
+			in.recordSnapshot(file, info, err)
 			in.inUse = true
 			if err != nil {
 				g.Bad = max(g.Bad, file.Index)
@@ -190,7 +190,7 @@ func (in *inspection) snapshots() error {
 
 // checkOwner returns an error if an otherwise valid snapshot belongs to a different cluster than
 // this directory.
-func (in *inspection) ours(info snapshot.Info) error {
+func (in *inspection) checkOwner(info snapshot.Info) error {
 	m := &in.manifest
 	if info.Cluster == m.Cluster && info.Partitions == uint32(m.Partitions) {
 		return nil
@@ -199,7 +199,7 @@ func (in *inspection) ours(info snapshot.Info) error {
 		Reason: fmt.Sprintf("it belongs to cluster %x with %d partitions", info.Cluster, info.Partitions)}
 }
 
-func (in *inspection) noteSnapshot(file, info snapshot.Info, err error) {
+func (in *inspection) recordSnapshot(file, info snapshot.Info, err error) {
 	s := SnapshotState{File: file.Path, Group: file.Group, Index: file.Index}
 	if err != nil {
 		s.Error = err.Error()
@@ -234,7 +234,7 @@ func (in *inspection) unknownFiles() error {
 	}
 	if kept, err := in.fs.List(in.file(damagedDir)); err == nil && len(kept) > 0 {
 		in.note(in.file(damagedDir), fmt.Sprintf("%d corrupt files: %s; a server stops adding files here "+
-			"at %d; remove them when you no longer need them", len(kept), someOf(kept), MaxDamaged))
+			"at %d; remove them when you no longer need them", len(kept), abbreviate(kept), MaxDamaged))
 	}
 	for _, sub := range []string{logDir, snapshotsDir} {
 		names, err := in.fs.List(in.file(sub))
@@ -255,7 +255,7 @@ func (in *inspection) unknownFiles() error {
 }
 
 // abbreviate joins the first few names with commas, and adds an ellipsis if there are more.
-func someOf(names []string) string {
+func abbreviate(names []string) string {
 	const few = 4
 	if len(names) > few {
 		return strings.Join(names[:few], ", ") + ", …"

@@ -79,10 +79,10 @@ func (in *inspection) log() error {
 	// Replay the records before the corruption, because the possible repairs depend on which groups
 	// are affected.
 	in.startRecovery()
-	if err := in.replay(dir); err != nil || rep.Damage == nil {
+	if err := in.replay(dir); err != nil || rep.Corruption == nil {
 		return err
 	}
-	return in.logDamage(dir, rep.Damage)
+	return in.reportCorruptLog(dir, rep.Corruption)
 }
 
 // startEmpty is the advice for a cluster member that has lost acknowledged writes or votes. If it
@@ -130,12 +130,12 @@ func (in *inspection) beginLog(dir string) step {
 
 // reportCorruptLog reports a corrupt log. If the node never had peers, it also plans a repair that
 // truncates the log at the point of corruption.
-func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
+func (in *inspection) reportCorruptLog(dir string, corrupt *wal.CorruptError) error {
 	f := Finding{
 		Severity: SevDamaged,
-		File:     damage.File,
-		Offset:   damage.Offset,
-		What:     "the log is corrupt: " + damage.Reason,
+		File:     corrupt.File,
+		Offset:   corrupt.Offset,
+		What:     "the log is corrupt: " + corrupt.Reason,
 	}
 	if in.hadPeers() {
 		f.Advice = startEmpty

@@ -16,29 +16,29 @@ import (
 
 // powerFailures simulates a power failure before every change to the disk. For each one it records
 // the disk image that would survive, along with the indexes that had been acknowledged by then.
-type powerCuts struct {
+type powerFailures struct {
 	disk *vfs.Mem
 
 	mu sync.Mutex
 	// promised is the highest index that each group has acknowledged as durable. It is guarded by
 	// mu.
 	promised map[uint32]uint64
-	cuts     []powerCut // guarded by mu
+	cuts     []powerFailure // guarded by mu
 }
 
-type powerCut struct {
+type powerFailure struct {
 	at       string
 	left     *vfs.Mem
 	promised map[uint32]uint64
 }
 
-func (p *powerCuts) promise(group uint32, index uint64) {
+func (p *powerFailures) promise(group uint32, index uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.promised[group] = index
 }
 
-func (p *powerCuts) hook(op vfs.Op) error {
+func (p *powerFailures) hook(op vfs.Op) error {
 	if !op.Kind.Changes() {
 		return nil
 	}
@@ -52,14 +52,14 @@ func (p *powerCuts) hook(op vfs.Op) error {
 	if len(p.cuts)%2 == 0 {
 		rng = nil // discard all unsynced data, which is the worst case
 	}
-	p.cuts = append(p.cuts, powerCut{op.Kind.String() + " of " + op.Name, p.disk.CrashClone(rng), promised})
+	p.cuts = append(p.cuts, powerFailure{op.Kind.String() + " of " + op.Name, p.disk.CrashClone(rng), promised})
 	return nil
 }
 
 // run behaves like a node with the given fsync policy: it appends entries, takes and prunes
 // snapshots, and truncates the log. An entry counts as acknowledged once it is covered by a sync or
 // by a published snapshot.
-func (p *powerCuts) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
+func (p *powerFailures) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 	rng := rand.New(rand.NewSource(seed))
 	fs := vfs.Inject(p.disk, p.hook)
 	w := &world{t: t, fs: fs, dir: open(t, fs, want(3, 1))}
@@ -90,7 +90,7 @@ func (p *powerCuts) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 
 // snapshotRound takes a snapshot of group. It performs the steps in the order that recovery depends
 // on: sync the log, publish the snapshot, persist the low watermark, and truncate the log.
-func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64) {
+func (p *powerFailures) snapshotRound(w *world, group uint32, last map[uint32]uint64) {
 	m := snapshot.Meta{Group: group, Term: 1, Index: last[group], Partitions: 3, Cluster: w.dir.Cluster}
 	_, err := snapshot.Write(context.Background(), w.fs, w.dir.SnapshotDir(), m, &source{n: int(m.Index)}, snapshot.WriteOptions{
 		BeforePublish: w.log.Sync,
@@ -112,11 +112,11 @@ func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64
 // TestCrash_PowerFailureNeverLosesAcknowledgedEntries runs a random workload under each fsync
 // policy and simulates a power failure before every change to the disk. Recovery must always reach
 // the indexes that had been acknowledged.
-func TestCrash_NoPowerCutLosesAcknowledgedEntries(t *testing.T) {
+func TestCrash_PowerFailureNeverLosesAcknowledgedEntries(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never} {
 		t.Run(policy.String(), func(t *testing.T) {
 			for seed := range suite.Size[int64](1, 3) {
-				p := &powerCuts{disk: newMem(t), promised: map[uint32]uint64{}}
+				p := &powerFailures{disk: newMem(t), promised: map[uint32]uint64{}}
 				p.run(t, policy, seed)
 				p.mu.Lock()
 				cuts := p.cuts
@@ -131,7 +131,7 @@ func TestCrash_NoPowerCutLosesAcknowledgedEntries(t *testing.T) {
 
 // verify checks that the disk image passes Check and that recovery finds all acknowledged entries.
 // It then corrupts the newest snapshot of every group that has two, and recovers again.
-func (c *powerCut) verify(t *testing.T, i int) {
+func (c *powerFailure) verify(t *testing.T, i int) {
 	if _, err := c.left.Stat(testDir); err != nil {
 		// The power failed before the directory was created, so nothing had been acknowledged.
 		return
@@ -144,12 +144,12 @@ func (c *powerCut) verify(t *testing.T, i int) {
 	complete := c.left.CrashClone(nil)
 	c.reaches(t, i, "", complete)
 	bad := c.left.CrashClone(nil)
-	if spoilNewest(t, bad) {
+	if corruptNewest(t, bad) {
 		c.reaches(t, i, " with the newest snapshots corrupted", bad)
 	}
 }
 
-func (c *powerCut) reaches(t *testing.T, i int, how string, fs vfs.FS) {
+func (c *powerFailure) reaches(t *testing.T, i int, how string, fs vfs.FS) {
 	reached, err := start(fs, 3)
 	if err != nil {
 		t.Errorf("power failure %d, before %s%s: startup failed: %v", i, c.at, how, err)
@@ -165,7 +165,7 @@ func (c *powerCut) reaches(t *testing.T, i int, how string, fs vfs.FS) {
 
 // corruptNewest corrupts the newest snapshot of each group that has at least two. It reports
 // whether there was such a group.
-func spoilNewest(t *testing.T, fs vfs.FS) bool {
+func corruptNewest(t *testing.T, fs vfs.FS) bool {
 	dir := testDir + "/snapshots"
 	if _, err := fs.Stat(dir); err != nil {
 		return false

@@ -94,7 +94,7 @@ func Open(fs vfs.FS, path string, want Want) (*Dir, error) {
 	// modified. openLocked validates it again, because another process may change it before the
 	// lock is acquired.
 	d := &Dir{fs: fs, path: path}
-	if _, err := d.judge(want); err != nil {
+	if _, err := d.validate(want); err != nil {
 		return nil, err
 	}
 	if err := mkdirDurably(fs, path); err != nil {
@@ -114,7 +114,7 @@ func Open(fs vfs.FS, path string, want Want) (*Dir, error) {
 
 // validate reads the manifest, if there is one, and returns an error if the directory does not
 // match want. It does not modify the directory.
-func (d *Dir) judge(want Want) (exists bool, err error) {
+func (d *Dir) validate(want Want) (exists bool, err error) {
 	if exists, err = Exists(d.fs, d.path); !exists || err != nil {
 		return exists, err
 	}
@@ -134,7 +134,7 @@ func (d *Dir) judge(want Want) (exists bool, err error) {
 				"%w; use an empty --data-dir, or remove --join",
 			d.path, d.Cluster, want.Cluster, ErrCluster)
 	}
-	if interrupted, err := d.judgeImport(want); interrupted || err != nil {
+	if interrupted, err := d.checkImport(want); interrupted || err != nil {
 		return true, err
 	}
 	return true, inDir(d.path, d.checkLog())
@@ -151,7 +151,7 @@ func (d *Dir) checkLog() error {
 	if used, err := logUsed(d.fs, d.path); err != nil || !used {
 		return err
 	}
-	if there, err := wal.Exists(d.fs, d.LogDir()); err != nil || there {
+	if exists, err := wal.Exists(d.fs, d.LogDir()); err != nil || exists {
 		return err
 	}
 	return fmt.Errorf("%w: %s or a snapshot shows that it once existed, but %s contains no segment; if the "+
@@ -240,7 +240,7 @@ func takeLock(fs vfs.FS, path string) (io.Closer, error) {
 }
 
 func (d *Dir) openLocked(want Want) error {
-	exists, err := d.judge(want)
+	exists, err := d.validate(want)
 	if err != nil {
 		return err
 	}

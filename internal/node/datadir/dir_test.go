@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-func TestDirectory_NewDirectoryGetsAnIdentityThatStays(t *testing.T) {
+func TestDirectory_NewDirectoryGetsAPermanentIdentity(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	if !d.Manifest.Created.Equal(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)) || d.Partitions != 16 || !d.Created ||
@@ -36,7 +36,7 @@ func TestDirectory_NewDirectoryGetsAnIdentityThatStays(t *testing.T) {
 	}
 }
 
-func TestDirectory_DefaultCountsOnlyInANewDirectory(t *testing.T) {
+func TestDirectory_DefaultAppliesOnlyToANewDirectory(t *testing.T) {
 	fs := newMem(t)
 	w := want(0, 1)
 	for _, w.Default = range []int{12, 1} {
@@ -48,7 +48,7 @@ func TestDirectory_DefaultCountsOnlyInANewDirectory(t *testing.T) {
 	}
 }
 
-func TestDirectory_RealFileSystemWorksToo(t *testing.T) {
+func TestDirectory_WorksOnTheRealFileSystem(t *testing.T) {
 	dir := t.TempDir() + "/a/b"
 	d, err := Open(vfs.OS(), dir, want(4, 1))
 	check(t, err)
@@ -74,7 +74,7 @@ func TestDirectory_RealFileSystemWorksToo(t *testing.T) {
 	check(t, d.Close())
 }
 
-func TestDirectory_SecondServerIsRefusedByName(t *testing.T) {
+func TestDirectory_SecondServerIsLockedOut(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	before := tree(t, fs, "/srv")
@@ -106,7 +106,7 @@ func TestDirectory_PartitionsAreFixedAtCreation(t *testing.T) {
 	}
 }
 
-func TestDirectory_ForeignDirectoryIsRefusedAndNotTouched(t *testing.T) {
+func TestDirectory_ForeignDirectoryIsRejectedAndLeftUnchanged(t *testing.T) {
 	for name, contents := range map[string]map[string]string{
 		"a file":                       {"photo.jpg": "x"},
 		"a directory":                  {"home/notes": "x"},
@@ -136,7 +136,7 @@ func TestDirectory_ForeignDirectoryIsRefusedAndNotTouched(t *testing.T) {
 	}
 }
 
-func TestDirectory_FileInPlaceOfTheDirectoryIsRefused(t *testing.T) {
+func TestDirectory_FileInPlaceOfTheDirectoryIsRejected(t *testing.T) {
 	fs := newMem(t)
 	writeAll(t, fs, testDir, []byte("I am a file"))
 	if _, err := Open(fs, testDir, want(0, 1)); err == nil || !strings.Contains(err.Error(), testDir) {
@@ -144,7 +144,7 @@ func TestDirectory_FileInPlaceOfTheDirectoryIsRefused(t *testing.T) {
 	}
 }
 
-func TestDirectory_NewerFormatIsRefusedWithItsOwnError(t *testing.T) {
+func TestDirectory_NewerFormatIsRejectedWithADistinctError(t *testing.T) {
 	for _, file := range []string{manifestFile, watermarksFile} {
 		fs := newMem(t)
 		d := open(t, fs, want(0, 1))
@@ -155,7 +155,7 @@ func TestDirectory_NewerFormatIsRefusedWithItsOwnError(t *testing.T) {
 		writeAll(t, fs, testDir+"/"+file, []byte(sealText(name+" 4\nsomething new\n")))
 		before := tree(t, fs, "/srv")
 		_, err := Open(fs, testDir, want(0, 1))
-		if !errors.Is(err, ErrNewerFormat) || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "version 4") {
+		if !errors.Is(err, ErrNewerFormat) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 4") {
 			t.Errorf("%s: Open error = %v, want ErrNewerFormat that mentions version 4 and does not "+
 				"report corruption", file, err)
 		}
@@ -170,7 +170,7 @@ func TestDirectory_NewerFormatIsRefusedWithItsOwnError(t *testing.T) {
 	}
 }
 
-func TestDirectory_EveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
+func TestDirectory_DetectsEveryBitFlipAndTruncationOfATextFile(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
@@ -179,9 +179,9 @@ func TestDirectory_EveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
 	for _, file := range []string{manifestFile, watermarksFile} {
 		path := testDir + "/" + file
 		good := readAll(t, fs, path)
-		refused := func(what string, b []byte) {
+		mustReject := func(what string, b []byte) {
 			writeAll(t, fs, path, b)
-			if _, err := Open(fs, testDir, want(0, 1)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), path) {
+			if _, err := Open(fs, testDir, want(0, 1)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), path) {
 				t.Errorf("%s, %s: Open error = %v, want a corruption error that includes the path", file, what, err)
 			}
 		}
@@ -189,18 +189,18 @@ func TestDirectory_EveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
 			for bit := range 8 {
 				bad := bytes.Clone(good)
 				bad[i] ^= 1 << bit
-				refused(fmt.Sprintf("bit %d of byte %d", bit, i), bad)
+				mustReject(fmt.Sprintf("bit %d of byte %d", bit, i), bad)
 			}
-			refused(fmt.Sprintf("truncated to %d bytes", i), good[:i])
+			mustReject(fmt.Sprintf("truncated to %d bytes", i), good[:i])
 		}
-		refused("one extra byte", append(bytes.Clone(good), '\n'))
-		refused("too long", make([]byte, maxTextBytes+1))
+		mustReject("one extra byte", append(bytes.Clone(good), '\n'))
+		mustReject("too long", make([]byte, maxTextBytes+1))
 		writeAll(t, fs, path, good)
 	}
 	check(t, open(t, fs, want(0, 1)).Close())
 }
 
-func TestManifest_RefusesDuplicateAndInvalidFields(t *testing.T) {
+func TestManifest_RejectsDuplicateAndInvalidFields(t *testing.T) {
 	id := strings.Repeat("ab", 16)
 	full := []string{"node " + id, "cluster " + id, "partitions 4", "created 2026-01-02T03:04:05Z"}
 	text := func(lines ...string) string {
@@ -230,13 +230,13 @@ func TestManifest_RefusesDuplicateAndInvalidFields(t *testing.T) {
 		"non-numeric version":    sealText("vega-directory one\n"),
 		"nothing":                sealText(""),
 	} {
-		if _, err := decodeManifest("VEGA", s); !errors.Is(err, ErrDamaged) {
+		if _, err := decodeManifest("VEGA", s); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: decodeManifest error = %v, want a corruption error", name, err)
 		}
 	}
 }
 
-func TestManifest_OfADevelopmentBuildIsRefused(t *testing.T) {
+func TestManifest_RejectsTheFormatOfDevelopmentBuilds(t *testing.T) {
 	for _, name := range []string{"vega-data", "vegadb-data"} {
 		if _, err := decodeManifest("VEGA", sealText(name+" 1\n")); !errors.Is(err, version.ErrDevelopmentFormat) {
 			t.Errorf("%s: decodeManifest error = %v, want ErrDevelopmentFormat", name, err)
@@ -244,7 +244,7 @@ func TestManifest_OfADevelopmentBuildIsRefused(t *testing.T) {
 	}
 }
 
-func TestLowWatermarks_OnlyRise(t *testing.T) {
+func TestLowWatermarks_NeverDecrease(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
@@ -266,7 +266,7 @@ func TestLowWatermarks_OnlyRise(t *testing.T) {
 	}
 }
 
-func TestLowWatermarks_RefuseDuplicateAndInvalidLines(t *testing.T) {
+func TestLowWatermarks_RejectDuplicateAndInvalidLines(t *testing.T) {
 	for name, text := range map[string]string{
 		"duplicate group":          "vegadb-floors 1\ngroup 1 5\ngroup 1 6\n",
 		"duplicate clustered line": "vegadb-floors 1\nclustered yes\nclustered yes\n",
@@ -276,7 +276,7 @@ func TestLowWatermarks_RefuseDuplicateAndInvalidLines(t *testing.T) {
 		"unknown key":              "vegadb-floors 1\ncolour blue\n",
 		"missing index":            "vegadb-floors 1\ngroup 1\n",
 	} {
-		if _, err := decodeWatermarks("FLOORS", sealText(text)); !errors.Is(err, ErrDamaged) {
+		if _, err := decodeWatermarks("FLOORS", sealText(text)); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: decodeWatermarks error = %v, want a corruption error", name, err)
 		}
 	}
@@ -313,7 +313,7 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 	var created *Dir
 	low, high := map[uint32]uint64{1: 10}, map[uint32]uint64{1: 20, 2: 5}
 	durable := map[uint32]uint64{}
-	look := func(at string, left *vfs.Mem) {
+	verify := func(at string, left *vfs.Mem) {
 		d, err := Open(left, testDir, want(0, 99))
 		if err != nil {
 			t.Errorf("%s: Open failed: %v", at, err)
@@ -333,27 +333,27 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 			}
 		}
 	}
-	cut := func(at string) {
-		look(at, disk.CrashClone(nil))
+	crash := func(at string) {
+		verify(at, disk.CrashClone(nil))
 		for seed := range int64(20) {
-			look(at, disk.CrashClone(rand.New(rand.NewSource(seed))))
+			verify(at, disk.CrashClone(rand.New(rand.NewSource(seed))))
 		}
 	}
 	fs := vfs.Inject(disk, func(op vfs.Op) error {
 		if op.Kind.Changes() || op.Kind == vfs.OpLock {
-			cut("before " + op.Kind.String() + " of " + op.Name)
+			crash("before " + op.Kind.String() + " of " + op.Name)
 		}
 		return nil
 	})
 	d, err := Open(fs, testDir, want(0, 1))
 	check(t, err)
 	created = d
-	cut("created")
+	crash("created")
 	beginLog(t, fs, d)
 	for _, watermarks := range []map[uint32]uint64{low, high} {
 		check(t, d.SetLowWatermarks(watermarks))
 		durable = watermarks
-		cut("low watermarks set")
+		crash("low watermarks set")
 	}
 }
 
@@ -399,7 +399,7 @@ func TestDirectory_FailingDiskDuringCreationLeavesNoPartialIdentity(t *testing.T
 	}
 }
 
-func TestDirectory_RandomnessThatFailsCreatesNothing(t *testing.T) {
+func TestDirectory_FailingRandomSourceCreatesNoManifest(t *testing.T) {
 	fs := newMem(t)
 	w := want(0, 1)
 	w.Rand = bytes.NewReader(make([]byte, 20))

@@ -25,7 +25,7 @@ func Peek(fs vfs.FS, path string) (used bool, redisFiles []string, err error) {
 		return false, nil, err
 	}
 	d := &Dir{fs: fs, path: path}
-	_, err = d.judgeImport(Want{Import: true})
+	_, err = d.checkImport(Want{Import: true})
 	if used = errors.Is(err, ErrNotNew); used || err == nil {
 		err = d.Load(redisFile, &redisFiles)
 	}
@@ -43,7 +43,7 @@ var (
 // checkImport reports whether an earlier import was interrupted. It returns ErrImport if so and
 // want does not request a new import. It returns ErrNotNew if want requests an import into a
 // directory that has been used.
-func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
+func (d *Dir) checkImport(want Want) (interrupted bool, err error) {
 	_, err = d.fs.Stat(d.file(importFile))
 	switch {
 	case err == nil && !want.Import:

@@ -51,7 +51,7 @@ func TestJoin_StandaloneDirectoryKeepsItsFormat(t *testing.T) {
 	}
 }
 
-func TestJoin_DirectoryOfAnotherClusterIsRefusedAndBothAreNamed(t *testing.T) {
+func TestJoin_DirectoryOfAnotherClusterIsRejectedWithBothIDs(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	check(t, d.Close())
@@ -88,7 +88,7 @@ func TestJoin_ClusteredMarkerIsPermanent(t *testing.T) {
 	}
 }
 
-func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
+func TestJoin_DirectoryThatLostItsLogIsRejectedAndLeftUnchanged(t *testing.T) {
 	for name, c := range map[string]struct {
 		use     func(*Dir) error
 		refused bool
@@ -130,10 +130,10 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 // This test simulates a power failure before every change that the first startup makes to the disk.
 // The node must always be able to start afterward. Once a startup has completed, however, the node
 // must not start without its log.
-func TestJoin_NoPowerCutOfAFirstStartLooksLikeALostLog(t *testing.T) {
+func TestJoin_PowerFailureDuringFirstStartupIsNotMistakenForALostLog(t *testing.T) {
 	for _, join := range []bool{false, true} {
 		disk := newMem(t)
-		p := &powerCuts{disk: disk, promised: map[uint32]uint64{}}
+		p := &powerFailures{disk: disk, promised: map[uint32]uint64{}}
 		fs := vfs.Inject(disk, p.hook)
 		w := want(3, 1)
 		if join {

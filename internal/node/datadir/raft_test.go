@@ -105,7 +105,7 @@ func raftStates() []GroupState {
 	}
 }
 
-func TestCheck_KnowsTheGroupsOfACluster(t *testing.T) {
+func TestCheck_ReportsTheStateOfEachRaftGroup(t *testing.T) {
 	fs := newMem(t)
 	buildRaft(t, fs)
 	r, err := Check(fs, testDir)
@@ -164,7 +164,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			w.close()
 		}
 	}
-	anew := "you can: start the node with a new, empty --data-dir and --join"
+	rejoinAdvice := "you can: start the node with a new, empty --data-dir and --join"
 	for name, c := range map[string]struct {
 		damage  func(testing.TB, vfs.FS)
 		verdict Verdict
@@ -179,11 +179,11 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		},
 		"missing meta group snapshot": {
 			damage:  func(t testing.TB, fs vfs.FS) { remove(t, fs, snap(0, 1)) },
-			verdict: Damaged, stuck: true, says: []string{"group 0: no snapshot reaches index 0 and the log goes on at 2", anew},
+			verdict: Damaged, stuck: true, says: []string{"group 0: no snapshot reaches index 0 and the log goes on at 2", rejoinAdvice},
 		},
 		"received snapshot is missing": {
 			damage:  func(t testing.TB, fs vfs.FS) { remove(t, fs, snap(4, 50)) },
-			verdict: Damaged, stuck: true, says: []string{"group 4: ", anew},
+			verdict: Damaged, stuck: true, says: []string{"group 4: ", rejoinAdvice},
 		},
 		"received snapshot is corrupt": {
 			damage:  func(t testing.TB, fs vfs.FS) { flip(t, fs, snap(4, 50)) },
@@ -196,7 +196,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 				w.close()
 				flip(t, fs, snap(4, 50))
 			},
-			verdict: Damaged, stuck: true, says: []string{"group 4: ", anew},
+			verdict: Damaged, stuck: true, says: []string{"group 4: ", rejoinAdvice},
 		},
 		"low watermark of a standalone group is beyond its data": {
 			damage: func(t testing.TB, fs vfs.FS) {
@@ -208,19 +208,19 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		},
 		"committed entry is missing": {
 			damage:  adding(hard(2, 1, 3, 2, 19)),
-			verdict: Damaged, stuck: true, says: []string{"group 2: ", "index 19 was committed here", anew},
+			verdict: Damaged, stuck: true, says: []string{"group 2: ", "index 19 was committed here", rejoinAdvice},
 		},
 		"term decreases": {
 			damage:  adding(hard(2, 1, 2, 2, 18)),
-			verdict: Damaged, stuck: true, says: []string{"group 2: the term goes from 3 back to 2", anew},
+			verdict: Damaged, stuck: true, says: []string{"group 2: the term goes from 3 back to 2", rejoinAdvice},
 		},
 		"gap in the entries of a Raft group": {
 			damage:  adding(entries(2, 3, 20, 21)...),
-			verdict: Damaged, stuck: true, says: []string{"group 2: ", "the log goes on at 20", anew},
+			verdict: Damaged, stuck: true, says: []string{"group 2: ", "the log goes on at 20", rejoinAdvice},
 		},
 		"removed replica reappears": {
 			damage:  adding(hard(3, 5, 9, 0, 0)),
-			verdict: Damaged, stuck: true, says: []string{"group 3: a hard state of replica 5, which was removed before", anew},
+			verdict: Damaged, stuck: true, says: []string{"group 3: a hard state of replica 5, which was removed before", rejoinAdvice},
 		},
 		"removed replica is re-added with a new ID": {
 			damage:  adding(hard(3, 6, 9, 0, 0)),
@@ -244,14 +244,14 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		},
 		"corrupt log": {
 			damage:  func(t testing.TB, fs vfs.FS) { flipRecord(t, fs, 52) },
-			verdict: Damaged, stuck: true, says: []string{"the log is damaged", anew},
+			verdict: Damaged, stuck: true, says: []string{"the log is damaged", rejoinAdvice},
 		},
 		"corrupt log and corrupt FLOORS": {
 			damage: func(t testing.TB, fs vfs.FS) {
 				flipRecord(t, fs, 52)
 				flip(t, fs, testDir+"/FLOORS")
 			},
-			verdict: Damaged, stuck: true, says: []string{"the log is damaged", anew},
+			verdict: Damaged, stuck: true, says: []string{"the log is damaged", rejoinAdvice},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -274,8 +274,8 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 				t.Log("\n" + lines(&r))
 			}
 			assertUnchanged(t, fs, "/srv", before)
-			asItIs := fs.CrashClone(nil)
-			if _, err := restart(asItIs, 4); (err == nil) != c.starts {
+			unrepaired := fs.CrashClone(nil)
+			if _, err := restart(unrepaired, 4); (err == nil) != c.starts {
 				t.Errorf("startup without a repair: error = %v, want success = %v", err, c.starts)
 			}
 			repaired, err := Repair(fs, testDir, Options{Apply: true})
@@ -378,7 +378,7 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 
 // The marker that records that the node has had peers is stored in FLOORS along with the low
 // watermarks, so it must survive when Repair rebuilds that file.
-func TestRepair_OfLowWatermarksKeepsThePeersMarker(t *testing.T) {
+func TestRepair_RebuildingLowWatermarksKeepsThePeersMarker(t *testing.T) {
 	fs := newMem(t)
 	buildRaft(t, fs)
 	flip(t, fs, testDir+"/FLOORS")

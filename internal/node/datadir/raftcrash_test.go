@@ -16,10 +16,10 @@ import (
 
 // raftWorkload takes one group through a random sequence of log writes, snapshots and truncations.
 // After each step, it records the state that recovery would have to find.
-type raftLife struct {
+type raftWorkload struct {
 	w     *world
 	rng   *rand.Rand
-	cuts  *powerCuts
+	cuts  *powerFailures
 	group uint32
 	raft  bool // whether the group has peers
 	now   raftPoint
@@ -38,20 +38,20 @@ type raftPoint struct {
 	last    uint64
 }
 
-func (l *raftLife) done() { l.past = append(l.past, l.now) }
+func (l *raftWorkload) done() { l.past = append(l.past, l.now) }
 
 // promise marks all steps so far as durable.
-func (l *raftLife) promise() { l.cuts.promise(l.group, uint64(len(l.past)-1)) }
+func (l *raftWorkload) promise() { l.cuts.promise(l.group, uint64(len(l.past)-1)) }
 
-func (l *raftLife) sync() {
+func (l *raftWorkload) sync() {
 	check(l.w.t, l.w.log.Sync(context.Background()))
 	l.promise()
 }
 
-func (l *raftLife) state() wal.Record { return raftgroup.StateRecord(l.group, l.now.hard) }
+func (l *raftWorkload) state() wal.Record { return raftgroup.StateRecord(l.group, l.now.hard) }
 
 // standaloneStep performs one random step on a group that has no peers.
-func (l *raftLife) standaloneStep() {
+func (l *raftWorkload) standaloneStep() {
 	n := &l.now
 	switch l.rng.Intn(4) {
 	case 0:
@@ -72,7 +72,7 @@ func (l *raftLife) standaloneStep() {
 
 // entries returns the entries from index from through the last index, and records that they belong
 // to the current term.
-func (l *raftLife) entries(from uint64) []wal.Record {
+func (l *raftWorkload) entries(from uint64) []wal.Record {
 	for i := from; i <= l.now.last; i++ {
 		l.terms[i] = l.now.hard.Term
 	}
@@ -81,7 +81,7 @@ func (l *raftLife) entries(from uint64) []wal.Record {
 
 // addPeers converts a standalone group into a Raft group. The hard state is written in the same log
 // batch as the group's last standalone entry.
-func (l *raftLife) givePeers() {
+func (l *raftWorkload) addPeers() {
 	n := &l.now
 	n.last++
 	n.applied = n.last
@@ -92,7 +92,7 @@ func (l *raftLife) givePeers() {
 }
 
 // step performs one random step on a group that has peers.
-func (l *raftLife) step() {
+func (l *raftWorkload) step() {
 	n := &l.now
 	switch l.rng.Intn(8) {
 	case 0: // start a new term, which may overwrite uncommitted entries
@@ -130,7 +130,7 @@ func (l *raftLife) step() {
 // shorten simulates a round of snapshots followed by log truncation. The round includes this group
 // only if snap is true. The group's hard state is written again before the segment that contains it
 // is deleted.
-func (l *raftLife) shorten(snap bool) {
+func (l *raftWorkload) shorten(snap bool) {
 	t := l.w.t
 	dir := l.w.dir.SnapshotDir()
 	l.fill(10)
@@ -163,7 +163,7 @@ func (l *raftLife) shorten(snap bool) {
 const fillerGroup = 1
 
 // fill appends n entries of the filler group.
-func (l *raftLife) fill(n int) {
+func (l *raftWorkload) fill(n int) {
 	for range n {
 		l.filler++
 		l.w.queue(entries(fillerGroup, 1, l.filler, l.filler)...)
@@ -172,7 +172,7 @@ func (l *raftLife) fill(n int) {
 
 // install simulates receiving a snapshot from the leader, which replaces the replica's data and
 // log.
-func (l *raftLife) install() {
+func (l *raftWorkload) install() {
 	n := &l.now
 	n.hard.Term += uint64(l.rng.Intn(2))
 	n.hard.Vote = 0
@@ -197,9 +197,9 @@ func (l *raftLife) install() {
 // This test simulates power failures for a standalone group that acquires peers (even seeds) and
 // for a group that is added to a node that has joined a cluster (odd seeds). Recovery must find the
 // term, vote, commit index and entries as they were at some point at or after the last sync.
-func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
+func TestCrash_PowerFailureNeverLosesSyncedRaftState(t *testing.T) {
 	for seed := range suite.Size[int64](2, 10) {
-		p := &powerCuts{disk: newMem(t), promised: map[uint32]uint64{}}
+		p := &powerFailures{disk: newMem(t), promised: map[uint32]uint64{}}
 		fs := vfs.Inject(p.disk, p.hook)
 		w := &world{t: t, fs: fs, dir: open(t, fs, want(3, 1))}
 		var err error
@@ -207,13 +207,13 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 			func(wal.Record) error { return nil })
 		check(t, err)
 		check(t, w.dir.MarkHadPeers())
-		l := &raftLife{w: w, rng: rand.New(rand.NewSource(seed)), cuts: p, group: 2, terms: map[uint64]uint64{}}
+		l := &raftWorkload{w: w, rng: rand.New(rand.NewSource(seed)), cuts: p, group: 2, terms: map[uint64]uint64{}}
 		l.done() // the initial, empty state
 		if seed%2 == 0 {
 			for range 8 {
 				l.standaloneStep()
 			}
-			l.givePeers()
+			l.addPeers()
 		} else {
 			l.raft = true
 			l.now.hard = raftgroup.HardState{Replica: 3, Term: 1}
@@ -241,7 +241,7 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 	}
 }
 
-func (l *raftLife) verify(t *testing.T, at string, c powerCut) {
+func (l *raftWorkload) verify(t *testing.T, at string, c powerFailure) {
 	if _, err := c.left.Stat(testDir); err != nil {
 		return
 	}

@@ -12,12 +12,12 @@ import (
 // with an error for which IsReadOnly returns true. Running the log's recovery on it stops with that
 // error after the last record.
 func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
-	lock, err := lockIfThere(fs, path)
+	lock, err := lockIfExists(fs, path)
 	if err != nil {
 		return nil, nil, err
 	}
 	d := &Dir{fs: readOnly(fs), path: path, lock: lock}
-	exists, err := d.judge(Want{})
+	exists, err := d.validate(Want{})
 	if err == nil && !exists {
 		err = fmt.Errorf("data directory %s contains no data", path)
 	}

@@ -16,7 +16,7 @@ type GroupRecovery struct {
 	Apply func(e raftgroup.Entry) error
 	// Corruption determines what can be done if the log does not continue from the loaded snapshot.
 	// It is nil unless a newer snapshot of the partition is corrupt.
-	Damage *raftgroup.Damage
+	Corruption *raftgroup.CorruptionCheck
 	// Reset is called to discard the data loaded so far, when it turns out to belong to a replica
 	// that was removed.
 	Reset func()
@@ -30,7 +30,7 @@ func RecoverGroup(l *snapshot.Loaded, lowWatermark uint64, alone bool) *GroupRec
 		Index: l.Meta.Index, Term: l.Meta.Term, Source: l.Path, Raft: l.Meta.Raft, Alone: alone, MustReach: reach,
 	})}
 	if l.Bad > l.Meta.Index && l.Group > 0 {
-		g.Damage = raftgroup.NewDamage(l.Group, l.Bad, reach)
+		g.Corruption = raftgroup.NewCorruptionCheck(l.Group, l.Bad, reach)
 	}
 	return g
 }
@@ -43,8 +43,8 @@ func (g *GroupRecovery) Add(rec *wal.Record) error { return g.AddWith(rec, nil) 
 // a sideloaded value. It calls fetch just before it applies the entry. If fetch fails, the entry is
 // treated as a gap in the group's log.
 func (g *GroupRecovery) AddWith(rec *wal.Record, fetch func() error) error {
-	if g.Damage != nil {
-		g.Damage.Add(rec)
+	if g.Corruption != nil {
+		g.Corruption.Add(rec)
 	}
 	if g.Invalidates(rec) {
 		g.Reset()

@@ -23,7 +23,7 @@ type Options struct {
 // If o.Apply is set, Repair checks the directory again afterward, and returns an error if a server
 // would still not start. If Repair is interrupted by a crash, run it again.
 func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
-	lock, err := lockIfThere(fs, dir)
+	lock, err := lockIfExists(fs, dir)
 	if err != nil {
 		return Report{Dir: dir}, err
 	}
@@ -62,7 +62,7 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 // lockIfExists locks the directory so that no server can start on it, and returns an error if a
 // server is already running. If the lock file does not exist, as in a copied directory,
 // lockIfExists does not create it, because a check must not modify the directory.
-func lockIfThere(fs vfs.FS, dir string) (io.Closer, error) {
+func lockIfExists(fs vfs.FS, dir string) (io.Closer, error) {
 	_, err := fs.Stat(filepath.Join(dir, lockFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return io.NopCloser(nil), nil

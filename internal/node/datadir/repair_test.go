@@ -247,7 +247,7 @@ func cases(t testing.TB) map[string]struct {
 	}
 }
 
-func TestCheck_ReportsTheDamageAndChangesNothing(t *testing.T) {
+func TestCheck_ReportsCorruptionAndChangesNothing(t *testing.T) {
 	for name, c := range cases(t) {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
@@ -381,7 +381,7 @@ func TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
 }
 
 // Check and startup must agree on whether a directory is corrupt.
-func TestCheck_StartFailsIfCheckReportsDamage(t *testing.T) {
+func TestCheck_StartupFailsIfCheckReportsCorruption(t *testing.T) {
 	for name, c := range cases(t) {
 		fs := newMem(t)
 		build(t, fs)
@@ -409,7 +409,7 @@ func TestCheck_ReportsAMissingDirectory(t *testing.T) {
 	}
 }
 
-func TestRepair_StopsAtAFailingDisk(t *testing.T) {
+func TestRepair_StopsOnADiskError(t *testing.T) {
 	fs := newMem(t)
 	build(t, fs)
 	flip(t, fs, snap(1, 40))

@@ -20,7 +20,7 @@ const maxTextBytes = 2 << 20
 
 var (
 	// ErrCorrupt means that a text file in the directory fails its checksum or cannot be parsed.
-	ErrDamaged = errors.New("damaged")
+	ErrCorrupt = errors.New("damaged")
 	// ErrNewerFormat means that the directory was written in a format that this version does not
 	// support.
 	ErrNewerFormat = errors.New("written in a newer format")
@@ -37,8 +37,8 @@ type textLine struct {
 
 // corruptAt returns an error that wraps ErrCorrupt, with the location and a description of the
 // corruption.
-func damagedAt(path string, offset int, format string, args ...any) error {
-	return fmt.Errorf("%s: %w at offset %d: %s", path, ErrDamaged, offset, fmt.Sprintf(format, args...))
+func corruptAt(path string, offset int, format string, args ...any) error {
+	return fmt.Errorf("%s: %w at offset %d: %s", path, ErrCorrupt, offset, fmt.Sprintf(format, args...))
 }
 
 // textFile returns the contents of a text file: the header line "name version", the given lines,
@@ -57,26 +57,26 @@ func openText(path, text, name string) (lines []textLine, err error) {
 	at := strings.LastIndexByte(body, '\n') + 1
 	sum, isSum := strings.CutPrefix(body[at:], "crc32c ")
 	if !hasEnd || !isSum {
-		return nil, damagedAt(path, len(text), "the checksum line at the end is missing: the file is truncated")
+		return nil, corruptAt(path, len(text), "the checksum line at the end is missing: the file is truncated")
 	}
 	if want := fmt.Sprintf("%08x", crc32.Checksum([]byte(text[:at]), castagnoli)); sum != want {
-		return nil, damagedAt(path, at, "checksum is %q, computed %s", sum, want)
+		return nil, corruptAt(path, at, "checksum is %q, computed %s", sum, want)
 	}
 	for off := 0; off < at; {
 		line, _, _ := strings.Cut(text[off:at], "\n")
 		key, value, ok := strings.Cut(line, " ")
 		if !ok {
-			return nil, damagedAt(path, off, "a line without a value: %q", line)
+			return nil, corruptAt(path, off, "a line without a value: %q", line)
 		}
 		lines = append(lines, textLine{off, key, value})
 		off += len(line) + 1
 	}
 	if len(lines) == 0 || lines[0].key != name {
-		return nil, damagedAt(path, 0, "it does not begin with %q", name)
+		return nil, corruptAt(path, 0, "it does not begin with %q", name)
 	}
 	version, err := strconv.ParseUint(lines[0].value, 10, 32)
 	if err != nil || version == 0 {
-		return nil, damagedAt(path, 0, "version %q is not a positive integer", lines[0].value)
+		return nil, corruptAt(path, 0, "version %q is not a positive integer", lines[0].value)
 	}
 	if version > textVersion {
 		return nil, fmt.Errorf(
@@ -100,7 +100,7 @@ func readText(fs vfs.FS, path string) (string, error) {
 		return "", err
 	}
 	if size > maxTextBytes {
-		return "", damagedAt(path, maxTextBytes, "the file has %d bytes, more than the maximum of %d",
+		return "", corruptAt(path, maxTextBytes, "the file has %d bytes, more than the maximum of %d",
 			size, maxTextBytes)
 	}
 	b := make([]byte, size)

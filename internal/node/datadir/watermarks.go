@@ -47,7 +47,7 @@ func decodeWatermarks(path, text string) (watermarks, error) {
 		i, err2 := strconv.ParseUint(index, 10, 64)
 		_, double := f.byGroup[uint32(g)]
 		if l.key != "group" || err1 != nil || err2 != nil || double {
-			return watermarks{}, damagedAt(path, l.off, "invalid low watermark line %q", l.key+" "+l.value)
+			return watermarks{}, corruptAt(path, l.off, "invalid low watermark line %q", l.key+" "+l.value)
 		}
 		f.byGroup[uint32(g)] = i
 	}
@@ -56,7 +56,7 @@ func decodeWatermarks(path, text string) (watermarks, error) {
 
 // readWatermarks reads FLOORS and reports whether the file exists, which shows that the log has
 // been used. A missing file yields no low watermarks and no error.
-func readWatermarks(fs vfs.FS, path string) (f watermarks, there bool, err error) {
+func readWatermarks(fs vfs.FS, path string) (f watermarks, exists bool, err error) {
 	text, err := readText(fs, path)
 	if errors.Is(err, os.ErrNotExist) {
 		return watermarks{byGroup: map[uint32]uint64{}}, false, nil

@@ -83,7 +83,7 @@ func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (paus
 	case !v.OK:
 		m.Logger.Error("the cluster rejected this node's announcement of its addresses", "said", v.Text)
 	}
-	refused, isRefusal := errors.AsType[*transport.RefusedError](err)
-	removed := v.Gone || (isRefusal && refused.Code == transport.NotAdmitted)
+	rejected, isRejection := errors.AsType[*transport.RejectedError](err)
+	removed := v.Gone || (isRejection && rejected.Code == transport.NotAdmitted)
 	return removed || (v.OK && halted)
 }

@@ -231,18 +231,18 @@ func (s *seedSearch) logWaiting() {
 // querySeeds queries each seed once and returns the first cluster that it finds, or nil if there is
 // none. It returns an error only if retrying would not help.
 func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
-	answered := map[ring.NodeID]string{}
+	replied := map[ring.NodeID]string{}
 	for i, addr := range s.Seeds {
 		if i == s.own {
 			continue
 		}
-		info, err := askCluster(ctx, s.transport, addr)
+		info, err := queryCluster(ctx, s.transport, addr)
 		if err == nil && !info.Cluster.IsZero() {
 			return info, nil
 		}
 		if err == nil {
 			s.common = min(s.common, info.Version)
-			err = s.checkSeeds(info, addr, answered)
+			err = s.checkSeeds(info, addr, replied)
 		}
 		// If ctx has expired, keep the earlier error, which is more informative.
 		if ctx.Err() == nil || s.failed[i] == nil {
@@ -260,7 +260,7 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 }
 
 // queryCluster asks the node at the given peer address which cluster it belongs to.
-func askCluster(ctx context.Context, t *transport.Transport, addr string) (*clusterInfo, error) {
+func queryCluster(ctx context.Context, t *transport.Transport, addr string) (*clusterInfo, error) {
 	reply, err := call(ctx, t, addr, peers.CallInfo, nil)
 	if err != nil {
 		return nil, withAddress(addr, err)
@@ -276,7 +276,7 @@ func askCluster(ctx context.Context, t *transport.Transport, addr string) (*clus
 // agree on who creates the cluster. It also verifies that no node replies at two addresses. That
 // can happen if a host name resolves to several nodes, and such a name does not let us check each
 // of them.
-func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[ring.NodeID]string) error {
+func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, replied map[ring.NodeID]string) error {
 	if s.own >= 0 && !slices.Equal(info.Join, s.Seeds) {
 		return fmt.Errorf("%s is a new node with a different list of seeds (%s): --join must be the same "+
 			"on all nodes that create a cluster together",
@@ -286,11 +286,11 @@ func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[rin
 		return fmt.Errorf("%s was started with --import %s, but only the first node in --join imports "+
 			"data; start this node with the same option", addr, info.Import)
 	}
-	if before, twice := answered[info.Node]; twice {
+	if before, twice := replied[info.Node]; twice {
 		return fmt.Errorf("%s and %s are the same node: --join must list a distinct address for each node",
 			before, addr)
 	}
-	answered[info.Node] = addr
+	replied[info.Node] = addr
 	return nil
 }
 
@@ -298,8 +298,8 @@ func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[rin
 // node rejects this one, or if the TLS handshake fails because of an untrusted certificate or
 // mismatched settings.
 func isPermanent(err error) bool {
-	var refused *transport.RefusedError
-	if errors.As(err, &refused) && refused.Code != transport.Busy {
+	var rejected *transport.RejectedError
+	if errors.As(err, &rejected) && rejected.Code != transport.Busy {
 		return true
 	}
 	untrusted := errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError))

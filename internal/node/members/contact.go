@@ -13,44 +13,44 @@ import (
 
 // rejections tracks the peers that have recently rejected connections from this node. It is used to
 // limit repeated log messages and to explain why the node is isolated.
-type refusals struct {
+type rejections struct {
 	mu     sync.Mutex
-	byAddr map[string]refusal // guarded by mu
+	byAddr map[string]rejection // guarded by mu
 }
 
 // rejection is the message with which a peer rejected this node, and the time at which it was last
 // logged.
-type refusal struct {
+type rejection struct {
 	text string
 	at   time.Time
 }
 
 const (
-	refusalLogInterval = time.Minute // minimum interval between logs of the same rejection
-	maxRefusals        = 1024
+	rejectionLogInterval = time.Minute // minimum interval between logs of the same rejection
+	maxRejections        = 1024
 )
 
 // shouldLog records a rejection and reports whether it should be logged. It returns false if the
 // same message from the same address was logged recently.
-func (r *refusals) shouldLog(addr, text string, now time.Time) bool {
+func (r *rejections) shouldLog(addr, text string, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if before, known := r.byAddr[addr]; known && before.text == text && now.Sub(before.at) < refusalLogInterval {
+	if before, known := r.byAddr[addr]; known && before.text == text && now.Sub(before.at) < rejectionLogInterval {
 		return false
 	}
-	if r.byAddr == nil || len(r.byAddr) >= maxRefusals {
-		r.byAddr = make(map[string]refusal)
+	if r.byAddr == nil || len(r.byAddr) >= maxRejections {
+		r.byAddr = make(map[string]rejection)
 	}
-	r.byAddr[addr] = refusal{text, now}
+	r.byAddr[addr] = rejection{text, now}
 	return true
 }
 
 // recent returns the message of a recent rejection, if there is one.
-func (r *refusals) recent(now time.Time) (text string, found bool) {
+func (r *rejections) recent(now time.Time) (text string, found bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, last := range r.byAddr {
-		if now.Sub(last.at) < refusalLogInterval+nodeapi.CutOffAfter {
+		if now.Sub(last.at) < rejectionLogInterval+nodeapi.IsolatedAfter {
 			// Use max so that the choice among several messages is deterministic.
 			text = max(text, last.text)
 			found = true
@@ -81,8 +81,8 @@ func (m *Member) Detached() string {
 	if m.Dir.IsHalted(0) {
 		return MetaHaltedText
 	}
-	age, proven := m.Gossip.ProofAge()
-	if age > nodeapi.CutOffAfter {
+	age, proven := m.Gossip.SinceLastProbe()
+	if age > nodeapi.IsolatedAfter {
 		return fmt.Sprintf("this node is isolated: it has not reached a working leader for %v; %s",
 			age.Round(time.Second), m.likelyCause())
 	}
@@ -97,7 +97,7 @@ func (m *Member) likelyCause() string {
 	if m.Own.HasFlag(peers.DiskStalled) {
 		return "its disk is not responding"
 	}
-	if text, recent := m.refusals.recent(time.Now()); recent {
+	if text, recent := m.rejections.recent(time.Now()); recent {
 		return "a peer reports: " + text
 	}
 	return "check that a majority of the cluster's nodes are running and that their peer addresses are " +
@@ -107,7 +107,7 @@ func (m *Member) likelyCause() string {
 // HearsMetaLeader reports whether this node has heard from the meta group's leader within the last
 // few seconds.
 func (m *Member) HearsMetaLeader() bool {
-	return m.Peers.NowMs()-m.LastContact() < nodeapi.CutOffAfter.Milliseconds()
+	return m.Peers.NowMs()-m.LastContact() < nodeapi.IsolatedAfter.Milliseconds()
 }
 
 // LastContact updates and returns the time at which this node was last in contact with the meta
@@ -133,20 +133,20 @@ func (m *Member) StepBack() {
 
 // Rejected is the transport's callback for a connection that a peer has rejected. It records and
 // logs the rejection.
-func (m *Member) Refused(err *transport.RefusedError) {
+func (m *Member) Rejected(err *transport.RejectedError) {
 	if err.Code == transport.NotAdmitted {
 		m.removed.Store(true)
 	}
 	log := m.Logger.Warn
 	if err.Code == transport.SetBack {
-		m.Network.Starts.Refused(err.Text)
+		m.Network.Starts.Rejected(err.Text)
 		m.Loop.Do(m.StepBack)
 		log = m.Logger.Error
 	}
 	// OwnAddress does not deserve a warning, because a node that has replaced a dead member finds
 	// itself at that member's address. Other rejections recur on every connection attempt, so
 	// duplicates are logged only at debug level.
-	if err.Code == transport.OwnAddress || !m.refusals.shouldLog(err.Addr, err.Text, time.Now()) {
+	if err.Code == transport.OwnAddress || !m.rejections.shouldLog(err.Addr, err.Text, time.Now()) {
 		log = m.Logger.Debug
 	}
 	log("a peer rejected this node", "err", err)

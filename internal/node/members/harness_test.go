@@ -117,7 +117,7 @@ func startPair(t *testing.T) (founder, joiner *Member) {
 type supervisor struct{ raftgroup.DiskMonitor }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}
-func (supervisor) Refusal(uint32) error            { return errors.New("no leader") }
+func (supervisor) RoutingError(uint32) error       { return errors.New("no leader") }
 func (supervisor) Changed(uint32)                  {}
 func (supervisor) Maintain()                       {}
 

@@ -78,7 +78,7 @@ func (m *Member) startMetaReplica(reply *joinReply) error {
 // meta group replica can be promoted to a voter while a later request is in flight, and that
 // request is then rejected as if the node had lost its data. A node that really has lost its data
 // does not have a replica.
-func (m *Member) joinedMeanwhile(ctx context.Context) bool {
+func (m *Member) alreadyJoined(ctx context.Context) bool {
 	here := false
 	return m.Loop.DoAndWait(func() { _, here = m.Loop.Host().Has(0) }) && here && m.awaitState(ctx)
 }
@@ -115,8 +115,8 @@ func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, erro
 			// WrongCluster is not fatal here. It means that the seed is itself a new node without a
 			// cluster, because Search.Find has already ruled out seeds that belong to another
 			// cluster.
-			refused, ok := errors.AsType[*transport.RefusedError](err)
-			if ok && refused.Code != transport.WrongCluster && refused.Code != transport.Busy {
+			rejected, ok := errors.AsType[*transport.RejectedError](err)
+			if ok && rejected.Code != transport.WrongCluster && rejected.Code != transport.Busy {
 				return nil, err
 			}
 			continue
@@ -131,7 +131,7 @@ func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, erro
 		case reply.Conflict && m.conflicts < maxConflicts:
 			m.conflicts++
 			m.Logger.Warn("cannot join yet", "seed", addr, "err", reply.Text)
-		case strings.Contains(reply.Text, lostDataText) && m.joinedMeanwhile(ctx):
+		case strings.Contains(reply.Text, lostDataText) && m.alreadyJoined(ctx):
 			m.Logger.Info("an earlier join request succeeded, and this node has caught up", "seed", addr)
 		default:
 			return nil, fmt.Errorf("the cluster rejected this node: %s", reply.Text)

@@ -27,10 +27,10 @@ type Member struct {
 
 	contactAt atomic.Int64 // see LastContact; zero before the first contact
 	// removed is set when a peer reports that this node is no longer a member.
-	removed  atomic.Bool
-	starters atomic.Pointer[map[ring.NodeID]Starter] // see Starters
-	refusals refusals
-	claim    atomic.Pointer[claim]
+	removed    atomic.Bool
+	starters   atomic.Pointer[map[ring.NodeID]Starter] // see Starters
+	rejections rejections
+	claim      atomic.Pointer[claim]
 
 	lastRediscovery time.Time // when the seeds were last queried; used only by Run
 	conflicts       int       // join attempts rejected as conflicts; used only by Join

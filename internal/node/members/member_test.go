@@ -49,7 +49,7 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 	})
 }
 
-func TestBootstrap_NameForSeveralNodesIsNoSeed(t *testing.T) {
+func TestBootstrap_RejectsTwoSeedsThatAreTheSameNode(t *testing.T) {
 	addrs := freeAddrs(t, 2)
 	_, port, _ := net.SplitHostPort(addrs[1])
 	seeds := []string{addrs[0], addrs[1], "localhost:" + port}
@@ -81,7 +81,7 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 	})
 }
 
-func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
+func TestBootstrap_NodeRestartedWhileJoiningRetries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
 		ask := func(addr string) error {
@@ -103,7 +103,7 @@ func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 	})
 }
 
-func TestBootstrap_NodeKeepsAnnouncingItselfAfterAStrangerHasRefusedIt(t *testing.T) {
+func TestBootstrap_NodeKeepsAnnouncingAfterRejectionByAnUnrelatedNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
 		addr := joiner.Network.PeerAddr()
@@ -115,7 +115,7 @@ func TestBootstrap_NodeKeepsAnnouncingItselfAfterAStrangerHasRefusedIt(t *testin
 	})
 }
 
-func TestClaim_NodeRefusesWritesUntilItsAddressIsUnclaimedForAWhile(t *testing.T) {
+func TestClaim_NodeRejectsWritesUntilTheClaimExpires(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m := listen(t, freeAddrs(t, 1)[0], ring.NodeID{})
 		m.WrongCluster(ring.NodeID{8}, ring.NodeID{9})

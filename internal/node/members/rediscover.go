@@ -42,7 +42,7 @@ func (m *Member) identifyPeer(ctx context.Context, addr string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	info, err := askCluster(ctx, m.Network.Transport, addr)
+	info, err := queryCluster(ctx, m.Network.Transport, addr)
 	if err != nil || info.Node.IsZero() || info.Node == m.Network.Self() {
 		return
 	}

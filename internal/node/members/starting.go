@@ -17,7 +17,7 @@ import (
 // progress keeps changing. In every other respect, such a member still counts as down.
 
 // pollStartersEvery is the polling interval. It is well below the minimum value of replace-after.
-const askStartersEvery = 2 * controlEvery
+const pollStartersEvery = 2 * controlEvery
 
 // maxStepMs is how long a member's progress may remain unchanged before the replace-after period
 // begins. It is generous because some startup steps do not report progress, and loading a single
@@ -51,7 +51,7 @@ func (m *Member) watchStarters(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.Clock.Next(askStartersEvery):
+		case <-m.Clock.Next(pollStartersEvery):
 		}
 		if leader, _ := m.Leaders.Get(0); leader != m.Network.Self() {
 			m.starters.Store(nil)

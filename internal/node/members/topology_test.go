@@ -30,8 +30,8 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 		founder, joiner := startPair(t)
 		dir := listen(t, "127.0.0.1:0", ring.NodeID{}).Dir // a directory that has never had peers
 		c := &TopologyCache{Meta: founder.Meta, Leaders: founder.Leaders, Partitions: newPartitions(t), Dir: dir}
-		told := 0
-		c.OnTopology(func() { told++ })
+		notified := 0
+		c.OnTopology(func() { notified++ })
 		alone, first := c.Topology()
 		if len(alone.Nodes) != 1 || alone.Nodes[0].Address != "" {
 			t.Errorf("before the node has had peers: Topology() = %+v, want one node without an address", alone)
@@ -46,9 +46,9 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 		c.Invalidate()
 		now, second := c.Topology()
 		p := now.Partitions[0]
-		if second <= first || told != 1 || p.Term != 7 || now.Nodes[p.Leader].Address != joiner.Network.Describe().Addr {
+		if second <= first || notified != 1 || p.Term != 7 || now.Nodes[p.Leader].Address != joiner.Network.Describe().Addr {
 			t.Errorf("after Invalidate: number %d (previously %d), %d notifications, topology %+v; want a "+
-				"higher number, 1 notification and the new leader", second, first, told, now)
+				"higher number, 1 notification and the new leader", second, first, notified, now)
 		}
 	})
 }

@@ -182,7 +182,7 @@ func (a *Admission) account(r *Reservation, sign int64) {
 func (a *Admission) HasReservations() bool { return a.count.Load() != 0 }
 
 // releaseWhile releases reservations, oldest first, for as long as ended returns true.
-func (a *Admission) endWhile(ended func(r *Reservation) bool) {
+func (a *Admission) releaseWhile(ended func(r *Reservation) bool) {
 	for ; a.first < len(a.queue) && ended(&a.queue[a.first]); a.first++ {
 		a.account(&a.queue[a.first], -1)
 	}
@@ -197,7 +197,7 @@ func (a *Admission) Applied(entry []byte) {
 		}
 		timestamp := command.Timestamp(write)
 		found := false
-		a.endWhile(func(r *Reservation) bool {
+		a.releaseWhile(func(r *Reservation) bool {
 			if found || r.timestamp > timestamp {
 				return false
 			}
@@ -215,5 +215,5 @@ const reservedForMs = 10_000
 // reservations older than reservedForMs, or all reservations if this node no longer leads the
 // partition.
 func (a *Admission) Expire(now int64, leads bool) {
-	a.endWhile(func(r *Reservation) bool { return !leads || r.at < now-reservedForMs || r.at > now })
+	a.releaseWhile(func(r *Reservation) bool { return !leads || r.at < now-reservedForMs || r.at > now })
 }

@@ -98,6 +98,6 @@ func (l *Limiter) awaitsIndexes(proposed int64) bool {
 	}
 	// Indexes live on the Go heap, where their garbage also counts against the process budget, so
 	// only a third of the budget's free memory is available to them.
-	free := min(limit-l.Usage.Data(), l.Usage.Budget().Room()/3)
+	free := min(limit-l.Usage.Data(), l.Usage.Budget().Available()/3)
 	return needed > max(free, 0)+Slack(limit)/2
 }

@@ -16,7 +16,7 @@ import (
 // This test makes the process budget run short while the data is below its limit. Writes must wait
 // at first. The limit is then lowered, so that the node either evicts keys or becomes full, and it
 // is restored once the shortage is over.
-func TestLimiter_ShortBudgetDelaysThenRefusesOrEvictsAndRecovers(t *testing.T) {
+func TestLimiter_ShortBudgetDelaysThenRejectsOrEvictsAndRecovers(t *testing.T) {
 	const limit = 40 << 20
 	for policy, evicts := range map[string]bool{"noeviction": false, "allkeys-random": true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -28,7 +28,7 @@ func TestLimiter_ShortBudgetDelaysThenRefusesOrEvictsAndRecovers(t *testing.T) {
 			go n.Maintain(t.Context())
 			go n.Evictor.Run(t.Context())
 
-			taken := budget.Room() + 1<<19
+			taken := budget.Available() + 1<<19
 			budget.AddTables(taken)
 			if err := n.Admit(command.Growth{Adds: true}); !errors.Is(err, wal.ErrBusy) || n.Full() {
 				t.Errorf("%s: at the start of the shortage, Admit = %v, want wal.ErrBusy from a node "+
@@ -54,21 +54,21 @@ func TestLimiter_ShortBudgetDelaysThenRefusesOrEvictsAndRecovers(t *testing.T) {
 	}
 }
 
-func TestIntake_RefusesNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
+func TestIntake_RejectsNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
 	const limit = 4 << 20
 	budget := footprint.NewBudget(90<<20, footprint.HostProcess{})
 	n := newFakeNode(t, limit)
 	n.Usage.Within(budget)
 	budget.AddTables(budget.Size() + 1)
-	if err := n.Intake.AdmitUncommitted(false); err != nil {
+	if err := n.Follower.AdmitUncommitted(false); err != nil {
 		t.Errorf("below the memory limit: AdmitUncommitted = %v, want nil", err)
 	}
 	n.fill("key", limit*3/2)
-	if err := n.Intake.AdmitUncommitted(false); !errors.Is(err, ErrNoRoom) {
-		t.Errorf("above the ceiling: AdmitUncommitted = %v, want %v", err, ErrNoRoom)
+	if err := n.Follower.AdmitUncommitted(false); !errors.Is(err, ErrDoesNotFit) {
+		t.Errorf("above the ceiling: AdmitUncommitted = %v, want %v", err, ErrDoesNotFit)
 	}
 	budget.AddTables(-budget.Size())
-	if err := n.Intake.AdmitUncommitted(false); err != nil {
+	if err := n.Follower.AdmitUncommitted(false); err != nil {
 		t.Errorf("with free memory in the budget: AdmitUncommitted = %v, want nil", err)
 	}
 }
@@ -99,7 +99,7 @@ func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
 		n.fill("key", testLimit+1)
 		leader := newFakeNode(t, testLimit)
 		leader.fill("key", 1)
-		budget.AddTables(budget.Room() + 1)
+		budget.AddTables(budget.Available() + 1)
 		for thresholds := range 3 {
 			var growth command.Growth
 			n.NewAdmission(n, types.Table()).Estimate(&growth, n.table, entry)

@@ -132,7 +132,7 @@ func (a *ClientAccount) Update(kept statemachine.Kept) {
 
 // Retains reports whether the replica holds any memory of the given kind, such as
 // statemachine.KeptChanges.
-func (a *ClientAccount) Keeps(kind int) bool { return a.bytes[kind].Load() > 0 }
+func (a *ClientAccount) Retains(kind int) bool { return a.bytes[kind].Load() > 0 }
 
 // aboveShare reports whether the replica has to stop accumulating memory of the given kind.
 //
@@ -142,11 +142,11 @@ func (a *ClientAccount) Keeps(kind int) bool { return a.bytes[kind].Load() > 0 }
 // is capped at twice its share.
 func (a *ClientAccount) aboveShare(kind int, bufferLimit int64) bool {
 	limit := bufferLimit / limitDivisors[kind]
-	ifAllWereAlike := a.bytes[kind].Load() * a.node.replicas.Load()
-	if ifAllWereAlike < limit {
+	extrapolated := a.bytes[kind].Load() * a.node.replicas.Load()
+	if extrapolated < limit {
 		return false
 	}
-	return a.node.bytes[kind].Load() >= limit || (a.node.partial.Load() && ifAllWereAlike >= 2*limit)
+	return a.node.bytes[kind].Load() >= limit || (a.node.partial.Load() && extrapolated >= 2*limit)
 }
 
 // Budget returns the limits for the partition's next entry. id identifies the write's session, and
@@ -196,7 +196,7 @@ func (a *ClientAccount) followerFull() bool {
 // SetBudget writes the current budget into entry, if the entry can add client memory. The entry's
 // timestamp must already be set.
 func (a *ClientAccount) SetBudget(entry []byte) {
-	if !command.HasSessions(entry) && !command.HasReplyBudget(entry) && !a.Keeps(statemachine.KeptChanges) {
+	if !command.HasSessions(entry) && !command.HasReplyBudget(entry) && !a.Retains(statemachine.KeptChanges) {
 		return
 	}
 	id, ok := command.EntrySession(entry)
@@ -211,6 +211,6 @@ func (a *ClientAccount) SetBudget(entry []byte) {
 // it discard any replies or sessions that are old enough.
 func (a *ClientAccount) MustReclaim() bool {
 	r := a.budget(command.Session{})
-	largeFull := r.Large == command.NoReplyBudget && a.Keeps(statemachine.KeptLarge)
+	largeFull := r.Large == command.NoReplyBudget && a.Retains(statemachine.KeptLarge)
 	return largeFull || r.Small == command.NoReplyBudget || r.FewerSessions
 }

@@ -143,7 +143,7 @@ func (e *Evictor) CanEvict() bool { return e.enabled() && !e.exhausted.Load() }
 // tryEvict wakes the evictor and reports whether eviction can be expected to free memory, in which
 // case a write may proceed at the memory limit. On a single node, if Run has fallen behind by more
 // than the slack, tryEvict also runs eviction rounds on the calling goroutine.
-func (e *Evictor) freesMemory() bool {
+func (e *Evictor) tryEvict() bool {
 	if !e.enabled() {
 		return false
 	}
@@ -234,7 +234,7 @@ func (e *Evictor) round() bool {
 	// enough.
 	need := e.ownShortage()
 	forSelf := need > 0
-	if !forSelf && !e.expiry.outdatesFlags() {
+	if !forSelf && !e.expiry.peerFlagsMayBeStale() {
 		from, need = e.peerShortage(from, stalled)
 	}
 	if need <= 0 || (forSelf && e.expiry.due()) {
@@ -268,8 +268,8 @@ func (e *Evictor) round() bool {
 	e.exhausted.Store(false)
 	deleted, applied := e.partitions.Evict(victims)
 	e.Evicted.Add(uint64(deleted))
-	if deleted > 0 && e.sample.led > 0 {
-		e.usage.CountEvicted(int64(float64(freed) / e.sample.led)) // include the shares of the other leaders
+	if deleted > 0 && e.sample.ledFraction > 0 {
+		e.usage.CountEvicted(int64(float64(freed) / e.sample.ledFraction)) // include the shares of the other leaders
 	}
 	return applied
 }

@@ -33,7 +33,7 @@ type Expiry struct {
 const minExpiryPause = 100 * time.Millisecond
 
 // inFuture reports whether at is not nil and is later than the current time.
-func isAhead(at *time.Time) bool { return at != nil && time.Now().Before(*at) }
+func inFuture(at *time.Time) bool { return at != nil && time.Now().Before(*at) }
 
 // pending reports whether the data exceeds the limit and expired keys may be the cause.
 func (x *Expiry) pending() bool { return x.usage.Over() && x.due() }
@@ -54,7 +54,7 @@ func (x *Expiry) due() bool {
 	// expiry time, so reading them in the opposite order ensures that we do not miss a sweep that
 	// is just starting.
 	due := x.usage.EarliestExpiry() < x.partitions.Now() || x.running.Load()
-	if !due || isAhead(x.pausedUntil.Load()) {
+	if !due || inFuture(x.pausedUntil.Load()) {
 		return false
 	}
 	timeutil.Signal(x.Wanted)
@@ -63,15 +63,15 @@ func (x *Expiry) due() bool {
 
 // peerFlagsMayBeStale reports whether a follower might be reporting full memory only because it has
 // not yet deleted expired or flushed keys.
-func (x *Expiry) outdatesFlags() bool {
-	x.noteFlushes()
-	return x.pending() || isAhead(x.convergesAt.Load())
+func (x *Expiry) peerFlagsMayBeStale() bool {
+	x.recordFlushes()
+	return x.pending() || inFuture(x.convergesAt.Load())
 }
 
 // recordFlushes gives the followers time to report their memory state after a large flush. Small
 // flushes are ignored, because a steady series of them would postpone eviction on behalf of
 // followers forever.
-func (x *Expiry) noteFlushes() {
+func (x *Expiry) recordFlushes() {
 	if x.usage.TakeFlushedBytes() > Slack(x.usage.Limit()) {
 		x.convergesAt.Store(new(time.Now().Add(flagsDelay)))
 	}

@@ -36,7 +36,7 @@ func Slack(limit int64) int64 { return limit / 32 }
 // that is full.
 func Ceiling(usage *store.Memory) int64 {
 	limit := usage.Limit()
-	affordable := usage.Data() + usage.Budget().Room()
+	affordable := usage.Data() + usage.Budget().Available()
 	return min(max(affordable, limit+2*Slack(limit)), limit+limit/4)
 }
 
@@ -50,11 +50,11 @@ func farOver(usage *store.Memory) bool {
 // also holds the other components of this package. See the package documentation for the thresholds
 // and the order of the checks.
 type Limiter struct {
-	Usage   *store.Memory // the limit and the current size of the data
-	Expiry  *Expiry
-	Evictor *Evictor
-	Clients *ClientBudget
-	Intake  *Intake
+	Usage    *store.Memory // the limit and the current size of the data
+	Expiry   *Expiry
+	Evictor  *Evictor
+	Clients  *ClientBudget
+	Follower *FollowerAdmission
 	// OnChange, if not nil, is called when the result of Flags may have changed, so that the node
 	// can broadcast it immediately.
 	OnChange func()
@@ -62,11 +62,11 @@ type Limiter struct {
 	// TableOccupancy is the highest store.Table.Occupancy of any table on this node, which is the
 	// percentage of its address space that the table uses. The sweeper updates it.
 	TableOccupancy atomic.Int64
-	Refused        atomic.Uint64 // number of writes rejected at the memory limit
+	Rejected       atomic.Uint64 // number of writes rejected at the memory limit
 
-	tables   Partitions
-	room     wantedRoom // see EvictsFor
-	backlogs backlogs
+	tables     Partitions
+	forReplica pendingEviction // see EvictsFor
+	backlogs   backlogs
 
 	// These fields count the bytes that writes in progress are expected to add: the sizes of
 	// proposed entries, upper bounds for the results that those entries compute, and the claims of
@@ -92,7 +92,7 @@ func New(usage *store.Memory, parts Partitions, others *peers.States, view func(
 	}
 	return &Limiter{
 		Usage: usage, Expiry: expiry, Evictor: evictor, Clients: &ClientBudget{peers: others},
-		Intake: &Intake{usage: usage}, tables: parts, peers: others, view: view,
+		Follower: &FollowerAdmission{usage: usage}, tables: parts, peers: others, view: view,
 	}
 }
 
@@ -126,7 +126,7 @@ func (l *Limiter) Full() bool {
 	if !l.over() {
 		return false
 	}
-	freeing := !l.TableFull() && (l.Evictor.freesMemory() || l.Expiry.due())
+	freeing := !l.TableFull() && (l.Evictor.tryEvict() || l.Expiry.due())
 	return !freeing && l.over() // check again, as the sweeper may have just freed memory
 }
 
@@ -143,10 +143,10 @@ func (l *Limiter) awaitsExpiry() bool {
 // ShouldReject reports whether a write that adds data must be rejected because the node is full. It
 // is like Full, but also counts the rejection, so the caller must reject the write if it returns
 // true.
-func (l *Limiter) Refuses() bool {
+func (l *Limiter) ShouldReject() bool {
 	full := l.Full()
 	if full {
-		l.Refused.Add(1)
+		l.Rejected.Add(1)
 	}
 	return full
 }
@@ -154,9 +154,9 @@ func (l *Limiter) Refuses() bool {
 // ShouldRejectReplay is like ShouldReject, but for writes that a standby replays from its source.
 // These may grow the data up to the ceiling, because the source may be running at the same limit
 // and its next write may be the eviction that frees the memory.
-func (l *Limiter) RefusesReplay() bool {
+func (l *Limiter) ShouldRejectReplay() bool {
 	atHardLimit := l.TableFull() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
-	return atHardLimit && l.Refuses()
+	return atHardLimit && l.ShouldReject()
 }
 
 // UnderPressure reports whether writes that add data must wait for the sweeper, the evictor, the
@@ -205,7 +205,7 @@ func (l *Limiter) awaitsPurge(bytes int64) bool {
 	if bytes <= Slack(l.Usage.Limit()) {
 		return false
 	}
-	mayNotFit := bytes > l.Usage.Budget().Room() || l.Usage.Data()+bytes > Ceiling(l.Usage)
+	mayNotFit := bytes > l.Usage.Budget().Available() || l.Usage.Data()+bytes > Ceiling(l.Usage)
 	return mayNotFit && l.Usage.AwaitsPurge()
 }
 
@@ -219,13 +219,13 @@ func (l *Limiter) fits(bytes int64) bool {
 	case bytes >= l.freeAddresses():
 	case bytes <= Slack(limit):
 		return true
-	case bytes > l.Usage.Budget().Room(): // eviction would free the memory too late
+	case bytes > l.Usage.Budget().Available(): // eviction would free the memory too late
 	case l.Usage.Data()+bytes <= Ceiling(l.Usage):
 		return true
 	case l.Evictor.enabled() && bytes <= limit/4*3 && l.Evictable() >= l.Usage.Data()+bytes-limit:
 		return true
 	}
-	l.Refused.Add(1)
+	l.Rejected.Add(1)
 	return false
 }
 
@@ -262,7 +262,7 @@ func (l *Limiter) MaxGrowth() int64 {
 		minGrowth = limit / 4 * 3
 	}
 	// A result needs memory twice, because it is computed first and then stored.
-	affordable := max(l.Usage.Budget().Room()/2, Slack(limit))
+	affordable := max(l.Usage.Budget().Available()/2, Slack(limit))
 	affordable = min(affordable, max(l.freeAddresses()/2, MinLimit))
 	return min(max(Ceiling(l.Usage)-used, minGrowth), affordable)
 }
@@ -313,7 +313,7 @@ func (l *Limiter) Maintain(ctx context.Context) {
 			return
 		case <-l.Usage.Due():
 		case <-ticks:
-			l.Expiry.noteFlushes()
+			l.Expiry.recordFlushes()
 			shortTicks++
 			if budget.Level() < footprint.Short {
 				shortTicks = 0

@@ -106,7 +106,7 @@ func putEntry(timestamp int64, valueBytes int) []byte {
 	return entry
 }
 
-func TestLimiter_RefusesAtTheLimitUnlessItCanEvict(t *testing.T) {
+func TestLimiter_RejectsWritesAtTheLimitUnlessItCanEvict(t *testing.T) {
 	for _, c := range []struct {
 		policy           string
 		standby, refuses bool
@@ -119,13 +119,13 @@ func TestLimiter_RefusesAtTheLimitUnlessItCanEvict(t *testing.T) {
 		n := newFakeNode(t, testLimit)
 		n.standby = c.standby
 		n.Evictor.SetEviction(c.policy)
-		if n.Refuses() {
+		if n.ShouldReject() {
 			t.Errorf("%+v: ShouldReject() = true on an empty node, want false", c)
 		}
 		n.fill("key", testLimit*9/8)
-		if n.Refuses() != c.refuses || n.Refused.Load() > 0 != c.refuses || n.Evictor.Evicted.Load() == 0 != c.refuses {
+		if n.ShouldReject() != c.refuses || n.Rejected.Load() > 0 != c.refuses || n.Evictor.Evicted.Load() == 0 != c.refuses {
 			t.Errorf("%+v: above the limit, %d writes were rejected and %d keys were evicted; want either "+
-				"rejections or evictions, as the case specifies", c, n.Refused.Load(), n.Evictor.Evicted.Load())
+				"rejections or evictions, as the case specifies", c, n.Rejected.Load(), n.Evictor.Evicted.Load())
 		}
 	}
 }
@@ -144,7 +144,7 @@ func TestLimiter_ClaimsOfAllScriptsStayBelowTheCeiling(t *testing.T) {
 	}
 }
 
-func TestEvictor_TakesOldKeysFirstAndNoProtectedOnes(t *testing.T) {
+func TestEvictor_EvictsOldKeysFirstAndSkipsProtectedKeys(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	n.Evictor.SetEviction("allkeys-lru")
 	locked := n.fill("locked", testLimit/4)
@@ -161,7 +161,7 @@ func TestEvictor_TakesOldKeysFirstAndNoProtectedOnes(t *testing.T) {
 	}
 }
 
-func TestEvictor_TakesOneStepForAFullFollowerAndNoneForADeadOne(t *testing.T) {
+func TestEvictor_EvictsOneStepForAFullFollowerAndNothingForADeadOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFakeNode(t, 0)
 		n.Evictor.SetEviction("allkeys-random")
@@ -180,7 +180,7 @@ func TestEvictor_TakesOneStepForAFullFollowerAndNoneForADeadOne(t *testing.T) {
 	})
 }
 
-func TestEvictor_TakesTheNextStepOnlyWhenTheFollowerHasTheLastOne(t *testing.T) {
+func TestEvictor_EvictsAnotherStepOnlyAfterTheFollowerCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFakeNode(t, 0)
 		n.Evictor.SetEviction("allkeys-random")
@@ -216,28 +216,28 @@ func TestAdmission_IgnoresAFullFollowerThatIsStuckOrSilent(t *testing.T) {
 		} {
 			time.Sleep(c.silence)
 			n.peers.SetLags(map[ring.NodeID]raftgroup.Lag{follower.Node: c.lag})
-			if got := n.FollowersRefuse(n); got != c.refuses {
+			if got := n.ShouldRejectForFollowers(n); got != c.refuses {
 				t.Errorf("follower is %s: ShouldRejectForFollowers = %v, want %v", c.name, got, c.refuses)
 			}
 		}
 	})
 }
 
-func TestIntake_TakesTheWritesInFlightEvenWhilePaused(t *testing.T) {
+func TestIntake_AcceptsInFlightWritesEvenWhilePaused(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	n.fill("key", 2*testLimit) // as if the limit had been lowered
-	if err := n.Intake.AdmitCommitted(1); err != ErrNoRoom || !n.Intake.Paused() {
+	if err := n.Follower.AdmitCommitted(1); err != ErrDoesNotFit || !n.Follower.Paused() {
 		t.Fatalf("AdmitCommitted = %v, want ErrDoesNotFit and a pause", err)
 	}
-	n.Intake.SetOutdated(true)
+	n.Follower.SetOutdated(true)
 	if flags := n.Flags(); flags != 0 {
 		t.Errorf("Flags() = %b on an outdated node, want 0", flags)
 	}
-	if err := n.Intake.AdmitUncommitted(false); err != nil {
+	if err := n.Follower.AdmitUncommitted(false); err != nil {
 		t.Errorf("AdmitUncommitted = %v right after the pause, want nil", err)
 	}
 	n.fill("more", 2*testLimit*5/4)
-	if err := n.Intake.AdmitUncommitted(false); err != ErrNoRoom {
+	if err := n.Follower.AdmitUncommitted(false); err != ErrDoesNotFit {
 		t.Errorf("AdmitUncommitted = %v after the data grew by another quarter, want ErrDoesNotFit", err)
 	}
 }
@@ -259,7 +259,7 @@ func TestLimiter_EvictsForANewReplicaOnlyWhileThatHelps(t *testing.T) {
 		for evicted := range int64(30) {
 			want("the shortfall decreases", testLimit-evicted, true)
 		}
-		for range roomTimeout/time.Second - 1 {
+		for range evictionTimeout/time.Second - 1 {
 			want("the shortfall has just stopped decreasing", testLimit, true)
 		}
 		want("eviction frees nothing", testLimit, false)
@@ -291,7 +291,7 @@ func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T
 	}
 }
 
-func TestAdmission_RefusesForAFullFollowerExceptJustAfterTheLimitWasRaised(t *testing.T) {
+func TestAdmission_RejectsForAFullFollowerExceptJustAfterTheLimitWasRaised(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFakeNode(t, testLimit)
 		a := n.NewAdmission(n, types.Table())

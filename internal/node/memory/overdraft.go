@@ -29,7 +29,7 @@ const ErrBudgetShort = wal.BusyError("a node is short of memory and is trying to
 
 // waitReason returns the error for a write that has to wait because UnderPressure is true.
 func (l *Limiter) waitReason() error {
-	if l.Usage.Budget().Room() < 0 {
+	if l.Usage.Budget().Available() < 0 {
 		return ErrBudgetShort
 	}
 	return errFreeing
@@ -40,10 +40,10 @@ func (l *Limiter) waitReason() error {
 // may be nil.
 func (l *Limiter) overdrawn(group Group) (thresholds int) {
 	budget := l.Usage.Budget()
-	switch room := budget.Room(); {
-	case room < -budget.Headroom()/4:
+	switch free := budget.Available(); {
+	case free < -budget.Headroom()/4:
 		thresholds = 2
-	case room < -budget.Headroom()/8:
+	case free < -budget.Headroom()/8:
 		thresholds = 1
 	}
 	// A nearly full table stops the same two kinds of writes, at 93% and 96% of its address space.

@@ -31,7 +31,7 @@ func stepOf(flags uint16) byte { return min(byte(flags)>>peers.StepShift, larges
 // to peers.RepliesFull by not storing more large replies. An outdated node does not report
 // anything.
 func (l *Limiter) Flags() (flags uint16) {
-	if l.Intake.Outdated() {
+	if l.Follower.Outdated() {
 		return 0
 	}
 	evictionLags := farOver(l.Usage) && l.Evictor.enabled()
@@ -41,7 +41,7 @@ func (l *Limiter) Flags() (flags uint16) {
 	if l.Clients.full() {
 		flags |= peers.RepliesFull
 	}
-	if l.room.active() {
+	if l.forReplica.active() {
 		flags |= peers.OverMemory
 	}
 	if thresholds := l.overdrawn(nil); thresholds > 0 && l.over() && !l.Evictor.CanEvict() {
@@ -76,7 +76,7 @@ const flagsDelay = 500 * time.Millisecond
 // flagsOutdated reports whether the peers' flags may still reflect a previous, lower limit. CONFIG
 // SET on a client port raises the limit on all nodes together, but the client's next write can
 // arrive before their updated flags do.
-func (l *Limiter) flagsOutdated() bool { return isAhead(l.flagsValidAt.Load()) }
+func (l *Limiter) flagsOutdated() bool { return inFuture(l.flagsValidAt.Load()) }
 
 // PlacementFull reports whether another node that hosts a replica of the partition has reported
 // that its memory is full. It lets a node without a replica reject a write early, instead of
@@ -99,7 +99,7 @@ func (l *Limiter) PlacementFull(partition int) bool {
 
 // ShouldRejectForFollowers is like ShouldReject, but checks the followers of a partition that this
 // node leads.
-func (l *Limiter) FollowersRefuse(group Group) bool {
+func (l *Limiter) ShouldRejectForFollowers(group Group) bool {
 	return l.peers.AnyHasFlag(peers.OverMemory) && l.admitToFollowers(group.Replicas(), false) == ErrLimit
 }
 
@@ -114,16 +114,16 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 	if l.flagsOutdated() {
 		return nil
 	}
-	evicts := l.Evictor.freesMemory()
+	evicts := l.Evictor.tryEvict()
 	for _, other := range replicas {
 		flags := l.peers.Flags(other.Node)
 		full := flags&peers.OverMemory != 0 && !evicts
 		overfull := stepOf(flags) >= overfullStep && !l.belowMinimum()
 		switch {
-		case full && l.Expiry.outdatesFlags():
+		case full && l.Expiry.peerFlagsMayBeStale():
 			err = errFreeing
 		case full && (!checked || overfull):
-			l.Refused.Add(1)
+			l.Rejected.Add(1)
 			return ErrLimit
 		case full && l.Evictor.enabled(): // nothing can be evicted, so waiting would not help
 		case full && flags&peers.Pressure != 0:

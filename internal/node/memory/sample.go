@@ -19,10 +19,10 @@ import (
 // together. As a result, a partition with many old keys loses many of them, while a partition with
 // only new keys is left alone. Each window starts where the previous one ended.
 type sample struct {
-	window     store.Window
-	candidates []Victim // in eviction order
-	keys       []byte   // backing storage for the candidates' keys
-	led        float64  // fraction of the data that this node leads
+	window      store.Window
+	candidates  []Victim // in eviction order
+	keys        []byte   // backing storage for the candidates' keys
+	ledFraction float64  // fraction of the data that this node leads
 }
 
 // A Victim is a key that has been selected for eviction. It is deleted only if it still has the
@@ -67,7 +67,7 @@ func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) 
 	if eligible == 0 {
 		return false
 	}
-	s.led = float64(led) / float64(max(data, 1))
+	s.ledFraction = float64(led) / float64(max(data, 1))
 	victims := min(need/max(data/int64(entries), 1), maxVictims)
 	s.window = s.window.Next(float64(minSample+perVictim*victims) / float64(eligible))
 	clear(s.candidates)
@@ -142,10 +142,10 @@ func (s *sample) choose(need, limit int64, idle int) (victims []Victim) {
 	}
 	maxCount := min(max(len(s.candidates)/4, 1), maxVictims)
 	// The other leaders' deletions arrive a round late, so a large round would evict too much.
-	if s.led < 1 && limit > 0 {
+	if s.ledFraction < 1 && limit > 0 {
 		need = min(need, max(limit/48, need/4))
 	}
-	need = int64(math.Ceil(float64(need) * s.led))
+	need = int64(math.Ceil(float64(need) * s.ledFraction))
 	for i := 0; i < considered && need > 0 && len(victims) < maxCount; i++ {
 		c := &s.candidates[i]
 		if !c.own {

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-func TestLogger_NamesANodeAlsoAfterItsRemoval(t *testing.T) {
+func TestLogger_NamesANodeEvenAfterItsRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := start(t)
 		id := ring.NodeID{2}

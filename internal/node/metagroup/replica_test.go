@@ -37,14 +37,14 @@ func TestPropose_ChangesTheViewAndLeavesEarlierViewsAlone(t *testing.T) {
 			t.Errorf("Commit(Pause) error = %v, Paused = %v, Paused in the earlier view = %v; want "+
 				"nil, true, false", err, r.View().Paused, before.Paused)
 		}
-		var refused *wire.Error
-		if _, err := r.Commit(t.Context(), &meta.Drain{Node: ring.NodeID{7}}); !errors.As(err, &refused) {
+		var rejected *wire.Error
+		if _, err := r.Commit(t.Context(), &meta.Drain{Node: ring.NodeID{7}}); !errors.As(err, &rejected) {
 			t.Errorf("Commit(Drain) of an unknown node: error = %v, want a *wire.Error", err)
 		}
 	})
 }
 
-func TestProposeAs_RepeatedCommandTakesEffectOnce(t *testing.T) {
+func TestProposeAs_RetriedCommandTakesEffectOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := start(t)
 		for _, step := range []struct {
@@ -61,7 +61,7 @@ func TestProposeAs_RepeatedCommandTakesEffectOnce(t *testing.T) {
 	})
 }
 
-func TestSync_MakesTheReplicaCurrentUnlessTheLoopHasEnded(t *testing.T) {
+func TestSync_MakesTheReplicaCurrentUnlessTheLoopHasStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, stop := start(t)
 		if r.Current() || !r.Sync(t.Context(), time.Minute) || !r.Current() {
@@ -74,7 +74,7 @@ func TestSync_MakesTheReplicaCurrentUnlessTheLoopHasEnded(t *testing.T) {
 	})
 }
 
-func TestRestore_TakesASnapshotAndRefusesAnIncompleteOne(t *testing.T) {
+func TestRestore_LoadsASnapshotAndRejectsAnIncompleteOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := start(t)
 		if _, err := r.Commit(t.Context(), &meta.Pause{}); err != nil {
@@ -82,13 +82,13 @@ func TestRestore_TakesASnapshotAndRefusesAnIncompleteOne(t *testing.T) {
 		}
 		at, b := r.SnapshotState()
 		other := New(nil, nil, nowMs)
-		told := false
-		other.OnChange(func(view *meta.State) { told = view.Paused })
+		notified := false
+		other.OnChange(func(view *meta.State) { notified = view.Paused })
 		if other.Restore(at, b[:3]) == nil || other.View() != nil {
 			t.Error("Restore accepted a 3-byte snapshot, want an error and no state")
 		}
-		if err := other.Restore(at, b); err != nil || !told {
-			t.Errorf("Restore error = %v, pause reported: %v; want nil and true", err, told)
+		if err := other.Restore(at, b); err != nil || !notified {
+			t.Errorf("Restore error = %v, pause reported: %v; want nil and true", err, notified)
 		}
 	})
 }
@@ -144,7 +144,7 @@ func TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition(t *testi
 type supervisor struct{ raftgroup.DiskMonitor }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}
-func (supervisor) Refusal(uint32) error            { return errors.New("no leader") }
+func (supervisor) RoutingError(uint32) error       { return errors.New("no leader") }
 func (supervisor) Changed(uint32)                  {}
 func (supervisor) Maintain()                       {}
 

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-func TestDefinitions_EachSettingThatRelease030LacksHasAVersion(t *testing.T) {
+func TestDefinitions_EachSettingAddedAfterRelease030HasAVersion(t *testing.T) {
 	// These are the settings that release 0.3.0 supports.
 	first := strings.Fields(`replicas move-rate max-moves replace-after auto-split split-bytes split-rate
 		partitions-per-node leaders keyspace-events archive archive-keep verify-interval min-replicas idle-time`)

@@ -59,7 +59,7 @@ func (s *Set) admitWriter(part *Part, writes []byte) error {
 	case part.WriteLock != nil && !part.WriteLock.protects(p):
 		return ErrCheckFailed
 	case part.WriteLock != p.writeLock && !part.Internal:
-		return p.writeLock.refuseWrite()
+		return p.writeLock.rejectWrite()
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 	if message != nil {
 		writes = message.writes
 	}
-	defer func() { p.noteOutcome(writes, err) }()
+	defer func() { p.recordOutcome(writes, err) }()
 	if err := w.admitWriter(part, writes); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 		return wire.NewError(wire.Unsupported, err.Error())
 	}
 	if err := w.queueSpaceFor(p); err != nil {
-		w.Writer.RefusedBusy.Add(1)
+		w.Writer.RejectedBusy.Add(1)
 		return err
 	}
 	if w.tooLarge(writes) {
@@ -165,7 +165,7 @@ func (w raftWriter) queueSpaceFor(p *Partition) error {
 	case loop.LogBytes() > w.QueueBytes+w.RaftLogBytes:
 		return wal.BusyError("the in-memory Raft logs exceed their limit by more than log-queue-bytes; try " +
 			"again, and check vega-client cluster status for a lagging node")
-	case pendingBytes >= w.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
+	case pendingBytes >= w.QueueBytes/2 && (p.Stalled() || p.TransactionOverdue()):
 		// Do not let a partition that is not making progress fill the rest of the queue, which the
 		// other partitions need.
 		return wal.BusyError("the partition is not making progress, and half of log-queue-bytes is in use; " +
@@ -204,15 +204,15 @@ func (w raftWriter) tooLarge(entry []byte) bool {
 
 // spaceFor returns an error if the replicas do not have enough disk space for a write to p (see
 // raftgroup.Disks). logFull indicates that the write does not fit in this node's log.
-func (w *Writer) spaceFor(p *Partition, lacks bool) error {
+func (w *Writer) spaceFor(p *Partition, logFull bool) error {
 	s := w.set
 	full := s.Own.HasFlag(peers.DiskFull)
-	if !full && !lacks && !s.Peers.AnyHasFlag(peers.DiskFull) {
+	if !full && !logFull && !s.Peers.AnyHasFlag(peers.DiskFull) {
 		return nil
 	}
 	disks := raftgroup.Disks{
 		Self:       s.Leaders.Self(),
-		Full:       full || lacks,
+		Full:       full || logFull,
 		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
 		// Treat a silent node like a full one, because it cannot store the write either.
 		PeerFull: func(node ring.NodeID) bool { return s.Peers.HasFlag(node, peers.DiskFull) || s.Peers.Silent(node) },
@@ -220,15 +220,15 @@ func (w *Writer) spaceFor(p *Partition, lacks bool) error {
 	if full {
 		disks.FullMs = s.raftLoop.NowMs() - s.Own.DiskFullSince.Load()
 	}
-	err := disks.Refusal(p.raft.Configuration())
+	err := disks.WriteError(p.raft.Configuration())
 	if err == wal.ErrNoSpace {
-		w.RefusedNoSpace.Add(1)
+		w.RejectedNoSpace.Add(1)
 	}
 	return err
 }
 
 // NoSpace implements raftgroup.DiskMonitor. It repeats admit's disk space check for a proposal that
 // is still waiting in the inbox.
-func (w *Writer) NoSpace(group uint32, lacks bool) error {
-	return w.spaceFor(w.set.all[group-1], lacks)
+func (w *Writer) NoSpace(group uint32, logFull bool) error {
+	return w.spaceFor(w.set.all[group-1], logFull)
 }

@@ -44,7 +44,7 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	if f != nil {
 		m.onSplit(p, f)
 	}
-	if err != nil && !statemachine.Refused(err) {
+	if err != nil && !statemachine.IsRejected(err) {
 		return fmt.Errorf("partition %d: cannot apply an entry; if a newer version wrote it, start that "+
 			"version instead: %w", p.Number, err)
 	}
@@ -69,7 +69,7 @@ func (m *machine) Advance(index, term uint64, conf *raftgroup.Configuration) {
 }
 
 // ClientError converts the reason why a proposal failed into the error that the client receives.
-func (m *machine) Refusal(err error) error {
+func (m *machine) ClientError(err error) error {
 	if errors.Is(err, raftgroup.ErrUnknown) {
 		return ErrUnknownOutcome
 	}
@@ -107,7 +107,7 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 		if id := p.group.Barrier(); !id.IsZero() && p.raft.Leads() && !p.replacing {
 			p.set.AtBarrier(id, p.backupView())
 		}
-		p.batch.update(p.group)
+		p.prepared.update(p.group)
 	}
 	return f, err
 }

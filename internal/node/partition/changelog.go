@@ -54,8 +54,8 @@ func (p *Partition) ChangeLog() (t *recorder.Track, end changelog.End, err error
 	end.Cursor = changelog.Cursor{
 		Partition: p.Number, Index: p.group.State().Index, Passed: changelog.BatchID(p.group.Passed()),
 	}
-	end.Lineage = p.lineage()
-	end.Timeline = end.Lineage.At(end.Index)
+	end.Timelines = p.timelines()
+	end.Timeline = end.Timelines.At(end.Index)
 	for _, r := range p.group.SplitRecords() {
 		end.Children = append(end.Children, changelog.Cursor{Partition: r.Split.Into, Index: r.Index})
 	}
@@ -64,20 +64,20 @@ func (p *Partition) ChangeLog() (t *recorder.Track, end changelog.End, err error
 }
 
 // Timelines returns the log's timeline history. See changelog.End.
-func (p *Partition) Lineage() changelog.Lineage {
+func (p *Partition) Timelines() changelog.TimelineHistory {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.lineage()
+	return p.timelines()
 }
 
 // timelines returns the log's timeline history. On a standalone node that has restarted, the
 // history includes the timeline that the next write will begin, because any position beyond the end
 // of the log must come from a different timeline. p.mu must be held.
-func (p *Partition) lineage() changelog.Lineage {
+func (p *Partition) timelines() changelog.TimelineHistory {
 	if p.Mode() != ModeStandalone || !p.needsTimeline() {
-		return p.group.Lineage()
+		return p.group.Timelines()
 	}
-	return p.group.Lineage().With(changelog.Branch{Timeline: p.set.Timeline, From: p.group.Last() + 1})
+	return p.group.Timelines().With(changelog.Branch{Timeline: p.set.Timeline, From: p.group.Last() + 1})
 }
 
 // ReadChangeLog is like recorder.Track.Read, but fills in what the replica knows from its own state
@@ -115,7 +115,7 @@ func (p *Partition) ReadChangeLog(
 		}
 	}
 	if page.Last <= applied || page.Last == after {
-		page.Lineage = p.lineage().Between(after, page.Last)
+		page.Timelines = p.timelines().Between(after, page.Last)
 	}
 	return page, atEnd, nil
 }

@@ -95,7 +95,7 @@ func (o *evictOutcome) await() {
 		case <-o.done:
 			return
 		case <-time.After(memory.EvictionPause):
-			if o.p.Stalled() || o.p.BatchOverdue() {
+			if o.p.Stalled() || o.p.TransactionOverdue() {
 				return
 			}
 		}

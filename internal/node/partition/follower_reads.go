@@ -62,7 +62,7 @@ func (r *Reader) readAtFollower(p *Partition, w ReadWaiter) {
 	timed := &followerWaiter{waiter: w, p: p}
 	timed.timer = time.AfterFunc(followerReadTimeout, func() {
 		p.raft.overdue.Add(1)
-		w.Failed(r.Refusal(group))
+		w.Failed(r.RoutingError(group))
 	})
 	// If the loop has stopped, the timer notifies w.
 	r.set.raftLoop.Read(raftgroup.Read{Group: group, AtFollower: true, Waiter: timed})

@@ -16,7 +16,7 @@ import (
 // The Raft loop does not run during the read, as if it were blocked on the disk. The follower read
 // must still time out, and the node must stop serving reads at the follower until the loop has
 // caught up and a pause has passed.
-func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
+func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		s := newSet(t)
@@ -58,7 +58,7 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 	})
 }
 
-func TestFollowerRead_TimeIsNotBeforeTheLogsUnlessThatIsWrong(t *testing.T) {
+func TestFollowerRead_UsesLaterLogTimeWithinTolerance(t *testing.T) {
 	const leader = 1_000_000
 	for logTime, want := range map[statemachine.LogTime]int64{
 		leader - 5:                       leader,

@@ -35,7 +35,7 @@ func (r *Reader) Leader(p *Partition) error {
 
 // RoutingError implements raftgroup.Supervisor. It returns the error for a request that the given
 // group could not execute on this node.
-func (r *Reader) Refusal(group uint32) error {
+func (r *Reader) RoutingError(group uint32) error {
 	if group == 0 {
 		return ErrNoLeader
 	}

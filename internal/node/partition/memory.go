@@ -21,7 +21,7 @@ func (p *Partition) Replicas() []raftgroup.Replica {
 // whether a script has the allow-oom flag.
 func (w *Writer) OverMemoryLimitIn(p *Partition) bool {
 	leadsGroup := p != nil && p.Mode() == ModeRaft && p.raft.Leads()
-	return w.set.Limiter.Refuses() || (leadsGroup && w.set.Limiter.FollowersRefuse(p))
+	return w.set.Limiter.ShouldReject() || (leadsGroup && w.set.Limiter.ShouldRejectForFollowers(p))
 }
 
 // endReservations calls end while holding the lock that guards p.admission. It does nothing if
@@ -36,7 +36,7 @@ func (p *Partition) endReservations(end func()) {
 }
 
 // HasWatches reports whether p is recording changes to any keys on behalf of clients.
-func (p *Partition) HasWatches() bool { return p.Clients.Keeps(statemachine.KeptChanges) }
+func (p *Partition) HasWatches() bool { return p.Clients.Retains(statemachine.KeptChanges) }
 
 // UpdateMemory recounts the memory that the replica holds for clients, and releases the
 // reservations of lost proposals. The sweeper calls it periodically, because the replica may have

@@ -34,7 +34,7 @@ type Locks = statemachine.Locks
 //
 // Only a txn.Prepare can be rejected because memory, disk space or queue space is short, or because
 // of a WriteLock.
-func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done func(txn.Answer, error)) error {
+func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done func(txn.Reply, error)) error {
 	now := w.set.Now()
 	prepare, prepares := m.(*txn.Prepare)
 	message := &messageWaiter{done: done, unlimited: !prepares}
@@ -69,24 +69,24 @@ type messageWaiter struct {
 	// transaction. If a limit rejected them, the transaction's keys would remain locked.
 	unlimited bool
 
-	done   func(txn.Answer, error)
-	answer txn.Answer
+	done   func(txn.Reply, error)
+	answer txn.Reply
 	err    error
 }
 
 // Result decodes the partition's reply to the message.
-func (w *messageWaiter) Result(_ int, r *command.Result) { w.answer, w.err = txn.DecodeAnswer(r.Bytes) }
+func (w *messageWaiter) Result(_ int, r *command.Result) { w.answer, w.err = txn.DecodeReply(r.Bytes) }
 
 // Done passes the reply to the callback.
 func (w *messageWaiter) Done() { w.done(w.answer, w.err) }
 
 // Failed passes the error to the callback.
-func (w *messageWaiter) Failed(err error) { w.done(txn.Answer{}, err) }
+func (w *messageWaiter) Failed(err error) { w.done(txn.Reply{}, err) }
 
 // preparedTracker publishes a replica's prepared transaction. It lets readers check the
 // transaction's locks without acquiring Partition.mu, and lets other goroutines wait for the
 // transaction to finish.
-type pendingBatch struct {
+type preparedTracker struct {
 	statemachine.PublishedLocks
 	firstEpoch func() // called when the replica first sees a coordinator; may be nil
 	// locks counts the transactions that have finished, and lockedMicros is the total time for
@@ -100,41 +100,41 @@ type pendingBatch struct {
 
 // update publishes the current state of g. If the previously prepared transaction has finished, it
 // wakes the goroutines that are waiting for it. Partition.mu must be held.
-func (b *pendingBatch) update(g *statemachine.Group) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	was := b.Pending()
-	high := b.High()
-	b.Update(g)
-	if high.IsZero() && !b.High().IsZero() && b.firstEpoch != nil {
-		b.firstEpoch()
+func (t *preparedTracker) update(g *statemachine.Group) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	was := t.Pending()
+	high := t.High()
+	t.Update(g)
+	if high.IsZero() && !t.High().IsZero() && t.firstEpoch != nil {
+		t.firstEpoch()
 	}
-	if b.Pending() == was {
+	if t.Pending() == was {
 		return
 	}
 	if was != nil {
-		close(b.ended)
-		b.locks.Add(1)
-		b.lockedMicros.Add(uint64(time.Since(b.since).Microseconds()))
+		close(t.ended)
+		t.locks.Add(1)
+		t.lockedMicros.Add(uint64(time.Since(t.since).Microseconds()))
 	}
-	b.since = time.Time{}
-	b.ended = nil
-	if b.Pending() != nil {
-		b.since = time.Now()
-		b.ended = make(chan struct{})
+	t.since = time.Time{}
+	t.ended = nil
+	if t.Pending() != nil {
+		t.since = time.Now()
+		t.ended = make(chan struct{})
 	}
 }
 
 // Locks returns the locks of this replica's prepared transaction, or nil if there is none. It
 // performs a single atomic load. A reader must call it while holding the lock stripes for its keys.
-func (p *Partition) Locks() *Locks { return p.batch.Pending() }
+func (p *Partition) Locks() *Locks { return p.prepared.Pending() }
 
-// High returns the highest transaction ID that this replica has seen. See txn.Answer.Before.
-func (p *Partition) High() txn.ID { return p.batch.High() }
+// High returns the highest transaction ID that this replica has seen. See txn.Reply.Before.
+func (p *Partition) High() txn.ID { return p.prepared.High() }
 
 // A PreparedTransaction is a cross-partition transaction whose txn.Prepare this replica has
 // applied, but whose txn.Finish it has not.
-type PendingBatch struct {
+type PreparedTransaction struct {
 	*Locks           // includes the ID and participants; nil if there is no transaction
 	Since  time.Time // when this replica applied or loaded the Prepare
 	// Ended is closed when this replica applies the Finish, or is replaced or removed. If there is
@@ -143,9 +143,9 @@ type PendingBatch struct {
 }
 
 // Wait blocks until Ended is closed. If ctx is done first, it returns the context's cause.
-func (b PendingBatch) Wait(ctx context.Context) error {
+func (t PreparedTransaction) Wait(ctx context.Context) error {
 	select {
-	case <-b.Ended:
+	case <-t.Ended:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -153,7 +153,7 @@ func (b PendingBatch) Wait(ctx context.Context) error {
 }
 
 // alreadyEnded is the value of PreparedTransaction.Ended when there is no prepared transaction.
-var noBatch = func() chan struct{} {
+var alreadyEnded = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
@@ -161,11 +161,11 @@ var noBatch = func() chan struct{} {
 
 // Prepared returns this replica's prepared transaction. If there is none, the result's Locks field
 // is nil.
-func (p *Partition) Pending() PendingBatch {
-	b := &p.batch
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return PendingBatch{Locks: b.Pending(), Since: b.since, Ended: cmp.Or(b.ended, noBatch)}
+func (p *Partition) Prepared() PreparedTransaction {
+	t := &p.prepared
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return PreparedTransaction{Locks: t.Pending(), Since: t.since, Ended: cmp.Or(t.ended, alreadyEnded)}
 }
 
 // MaxLockWait is the longest time that a request waits for a prepared transaction. It is the same
@@ -174,11 +174,11 @@ const MaxLockWait = statemachine.MaxLockWaitMs * time.Millisecond
 
 // TransactionOverdue reports whether a transaction has been prepared for so long that one of the
 // partitions involved has probably lost its leader.
-func (p *Partition) BatchOverdue() bool {
-	b := p.Pending()
-	return b.Locks != nil && time.Since(b.Since) > time.Second
+func (p *Partition) TransactionOverdue() bool {
+	t := p.Prepared()
+	return t.Locks != nil && time.Since(t.Since) > time.Second
 }
 
 // OnFirstEpoch sets a function to be called when the replica first sees a transaction coordinator.
 // f is called with p locked. OnFirstEpoch must be called before other goroutines use p.
-func (p *Partition) OnFirstEpoch(f func()) { p.batch.firstEpoch = f }
+func (p *Partition) OnFirstEpoch(f func()) { p.prepared.firstEpoch = f }

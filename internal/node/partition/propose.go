@@ -66,7 +66,7 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	}
 	proposal := raftgroup.Proposal{Group: GroupID(p.Number), Entry: entry, Owned: owned, Waiter: part.Sink}
 	if early, ok := part.Sink.(LeaderWaiter); ok && early.LeaderAcks() && command.Unconditional(entry) {
-		proposal.Early = statemachine.AnswerEarly
+		proposal.Early = statemachine.AckEarly
 	}
 	if !w.raftLoop.Propose(proposal) {
 		return wal.ErrClosed

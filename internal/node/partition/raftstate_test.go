@@ -14,9 +14,9 @@ const (
 	readTime = 1000
 )
 
-func atReadTime() int64 { return readTime }
-func unled() bool       { return true }
-func led() bool         { return false }
+func atReadTime() int64    { return readTime }
+func noKnownLeader() bool  { return true }
+func hasKnownLeader() bool { return false }
 
 // followerStatus and leaderStatus describe a replica that holds data. emptyStatus describes a
 // replica that has not received any state yet.
@@ -30,7 +30,7 @@ var (
 // stateWith returns the RaftState of a replica that has the given status and does not know of
 // another leader. Its clock is fixed at readTime.
 func stateWith(status *raftgroup.Status) *RaftState {
-	r := &RaftState{nowMs: atReadTime, leaderUnknown: unled}
+	r := &RaftState{nowMs: atReadTime, leaderUnknown: noKnownLeader}
 	r.now = func() raftgroup.Instant { return instant(readTime) }
 	if status != nil {
 		r.SetStatus(status)
@@ -67,13 +67,13 @@ func leaderWithLease(t testing.TB) *RaftState {
 type appliedIndex struct{ *RaftState }
 
 func (appliedIndex) Apply(_, _ uint64, _ []byte, _ raftgroup.Waiter) error { return nil }
-func (appliedIndex) Refusal(err error) error                               { return err }
+func (appliedIndex) ClientError(err error) error                           { return err }
 func (m appliedIndex) Advance(index, _ uint64, _ *raftgroup.Configuration) { m.SetApplied(index) }
 
 // readOutcome holds the results of RaftState.Begin.
 type readOutcome struct {
-	answer readAnswer
-	grant  ReadGrant
+	decision readDecision
+	grant    ReadGrant
 }
 
 func readsNow(level wire.Consistency) readOutcome {
@@ -86,18 +86,18 @@ func waitsFor(level wire.Consistency) readOutcome {
 
 func checkBegin(t *testing.T, r *RaftState, level wire.Consistency, arg uint64, want readOutcome) {
 	t.Helper()
-	answer, grant := r.Begin(level, arg)
-	if answer == readNow {
+	decision, grant := r.Begin(level, arg)
+	if decision == readNow {
 		grant.mark = 0 // used only by End
 	}
-	if got := (readOutcome{answer, grant}); got != want {
+	if got := (readOutcome{decision, grant}); got != want {
 		t.Errorf("Begin(%v, %d) = %+v, want %+v", level, arg, got, want)
 	}
 }
 
 func TestReadState_EachLevelHasItsConditions(t *testing.T) {
-	notLeader := readOutcome{answer: readNotLeader}
-	notHere := readOutcome{answer: readNotHere}
+	notLeader := readOutcome{decision: readNotLeader}
+	notHere := readOutcome{decision: readNotHere}
 
 	t.Run("linearizable needs the leader", func(t *testing.T) {
 		checkBegin(t, stateWith(followerStatus), wire.Linearizable, noArg, notLeader)
@@ -108,7 +108,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		r := stateWith(nil)
 		r.BeginTransfer(readTime)
 		checkBegin(t, r, wire.Linearizable, noArg, waitsFor(wire.Linearizable))
-		r.leaderUnknown = led
+		r.leaderUnknown = hasKnownLeader
 		checkBegin(t, r, wire.Linearizable, noArg, notLeader)
 
 		overdue := stateWith(nil)
@@ -201,7 +201,7 @@ func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
 	}
 }
 
-func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
+func TestReadState_ReadChecksDoNotAllocate(t *testing.T) {
 	r := leaderWithLease(t)
 	for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease, wire.SessionReads, wire.Bounded, wire.Local} {
 		allocs := testing.AllocsPerRun(100, func() {

@@ -88,17 +88,17 @@ func (p *Partition) CountRead(level wire.Consistency, grant ReadGrant) {
 
 func (r *Reader) beginRead(p *Partition, level wire.Consistency, arg uint64, w ReadWaiter) (ReadGrant, error) {
 	mode := p.Mode()
-	answer, g := p.raft.Begin(level, arg)
-	if answer == readNow && w != nil && p.raft.Stalled() {
-		answer = readWait
+	decision, g := p.raft.Begin(level, arg)
+	if decision == readNow && w != nil && p.raft.Stalled() {
+		decision = readWait
 		g = p.raft.afterApplying(g)
 	}
 	switch {
-	case answer == readNotLeader:
+	case decision == readNotLeader:
 		return ReadGrant{}, cmp.Or(r.Leader(p), ErrNoLeader)
-	case answer == readNotHere, mode != ModeRaft:
+	case decision == readNotHere, mode != ModeRaft:
 		return ReadGrant{}, r.leaderOr(p, ErrNotHere)
-	case answer == readNow:
+	case decision == readNow:
 	case g.AtFollower:
 		r.readAtFollower(p, w)
 	case !r.set.raftLoop.Read(raftgroup.Read{Group: GroupID(p.Number), At: g.mark, Waiter: w}):
@@ -155,7 +155,7 @@ func (r *Reader) AwaitAcknowledged(ctx context.Context, p *Partition) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, MaxLockWait, ErrLocked)
 	defer cancel()
-	return p.Pending().Wait(ctx)
+	return p.Prepared().Wait(ctx)
 }
 
 // AwaitRead waits until a linearizable read of p may be executed.

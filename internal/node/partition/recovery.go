@@ -43,7 +43,7 @@ func (p *Partition) Reset() {
 	p.Table.Clear()
 	p.Table.SetTime(0)
 	p.group = statemachine.NewGroup(p.set.Commands, p.group.ID(), statemachine.State{})
-	p.batch.update(p.group)
+	p.prepared.update(p.group)
 }
 
 // Replay applies a committed entry of any type. Different partitions may be replayed in parallel.
@@ -51,7 +51,7 @@ func (p *Partition) Reset() {
 // must be called from within Locked.
 func (p *Partition) Replay(e raftgroup.Entry) error {
 	err := p.replay(e)
-	p.set.replayUpkeep.runIfDue(p.set)
+	p.set.replayMaintenance.runIfDue(p.set)
 	return err
 }
 
@@ -68,7 +68,7 @@ func (p *Partition) replay(e raftgroup.Entry) (err error) {
 	case raftgroup.RecordConf:
 		conf, err = p.group.Configuration().Replay(&e)
 	}
-	if err != nil && !statemachine.Refused(err) {
+	if err != nil && !statemachine.IsRejected(err) {
 		return fmt.Errorf("partition %d: cannot apply entry %d of its log; if a newer version wrote it, "+
 			"start that version instead: %w",
 			p.Number, e.Index, err)

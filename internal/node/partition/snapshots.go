@@ -94,7 +94,7 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 	p.mu.Lock()
 	p.group = g
 	p.replacing = false
-	p.batch.update(g)
+	p.prepared.update(g)
 	logTime := g.LogTime()
 	p.mu.Unlock()
 	p.raft.EndApply(logTime)
@@ -163,7 +163,7 @@ func (p *Partition) backupView() *BackupView {
 		TableView: p.Table.NewView(),
 		Partition: p.Number,
 		Meta:      p.position(),
-		Timeline:  p.group.Lineage().Newest(),
+		Timeline:  p.group.Timelines().Newest(),
 		moved:     p.group.Moved(),
 	}
 }

@@ -36,7 +36,7 @@ func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Wai
 	if err == nil {
 		pos, err = w.write(part, now)
 	}
-	p.noteOutcome(entry, err)
+	p.recordOutcome(entry, err)
 	return pos, err
 }
 
@@ -48,7 +48,7 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 	}
 	defer func() {
 		for i := range parts {
-			parts[i].Partition.noteOutcome(parts[i].Entry, err)
+			parts[i].Partition.recordOutcome(parts[i].Entry, err)
 			parts[i].Partition.mu.Unlock()
 		}
 	}()
@@ -62,7 +62,7 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 // is started by the first write after a restart, rather than by the restart itself, so that startup
 // does not write anything or require disk space. p.mu must be held.
 func (p *Partition) needsTimeline() bool {
-	return p.set.Restarted && p.group.Lineage().Newest() != p.set.Timeline
+	return p.set.Restarted && p.group.Timelines().Newest() != p.set.Timeline
 }
 
 // beginTimeline writes the entry that starts a new timeline, if one has to precede part. The

@@ -17,7 +17,7 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	st := p.group.State()
 	conf := p.group.Configuration()
 	logTime := statemachine.LogTime(p.group.Timestamp())
-	p.batch.update(p.group)
+	p.prepared.update(p.group)
 	p.mu.Unlock()
 	p.raft.Start(st.Index, conf, logTime)
 	p.raft.shared.Now = p.set.Now
@@ -30,15 +30,15 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	start.Machine = m
 	start.Reads = &p.raft.shared
 	start.Batches = true
-	start.History = &history{p, p.Lineage()}
-	start.Gate = statemachine.NewGate(p.set.Commands, &p.batch.PublishedLocks)
+	start.History = &history{p, p.Timelines()}
+	start.Gate = statemachine.NewGate(p.set.Commands, &p.prepared.PublishedLocks)
 	start.Packer = statemachine.NewPacker(statemachine.PackerConfig{
 		LogTime:     m.logTime,
 		TimestampAt: entryTimestampAt,
 		Timeline:    p.set.Timeline,
 		SharedBytes: p.set.SharedBytes,
 		Commands:    p.set.Commands,
-		Refusal:     m.Refusal,
+		ClientError: m.ClientError,
 	})
 	if slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && !conf.Joint() {
 		start.Campaign = true // a sole voter does not need to wait for an election timeout
@@ -49,15 +49,15 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 // history implements raftgroup.History for a partition. It caches the timeline history, because
 // reading it requires p.mu, which a long-running entry may be holding.
 type history struct {
-	p       *Partition
-	lineage changelog.Lineage
+	p         *Partition
+	timelines changelog.TimelineHistory
 }
 
-func (h *history) Refresh()        { h.lineage = h.p.Lineage() }
-func (h *history) Summary() []byte { return h.lineage.Append(nil) }
+func (h *history) Refresh()        { h.timelines = h.p.Timelines() }
+func (h *history) Summary() []byte { return h.timelines.Append(nil) }
 
 func (h *history) Contradicts(summary []byte, applied uint64) bool {
-	return h.lineage.Contradicts(changelog.DecodeLineage(summary), applied)
+	return h.timelines.Contradicts(changelog.DecodeTimelineHistory(summary), applied)
 }
 
 // entryTimestampAt is the byte offset of the log time in an entry encoded by package command.

@@ -46,7 +46,7 @@ func pretendRaft(s *Set, leads bool) {
 	s.all[0].raft.SetStatus(&raftgroup.Status{Term: 2, Leads: leads, Conf: raftgroup.Alone(self)})
 }
 
-func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
+func TestAdmit_RejectedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		prepare func(s *Set)
@@ -77,7 +77,7 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 	}
 }
 
-func TestAdmit_RefusesOnEveryWritePathOfASingleNode(t *testing.T) {
+func TestAdmit_RejectsOnEveryStandaloneWritePath(t *testing.T) {
 	parts := func(s *Set) []Part {
 		return []Part{{Partition: s.all[0], Entry: incr("a"), Sink: newOutcome()}}
 	}
@@ -120,7 +120,7 @@ func TestAdmit_RefusesOnEveryWritePathOfASingleNode(t *testing.T) {
 	}
 }
 
-func TestLockStandalone_YieldsToAWriteLockWithoutEndingIt(t *testing.T) {
+func TestLockStandalone_YieldsToWriteLockWithoutMarkingItWanted(t *testing.T) {
 	s := newSet(t)
 	lock, err := s.Writer.LockWrites(t.Context(), s.all[:1])
 	if err != nil {
@@ -160,7 +160,7 @@ func TestSubmit_StandaloneWriteIsAppliedImmediatelyAndDurableLater(t *testing.T)
 	}
 }
 
-func TestSubmit_StandaloneWriteAllocatesNothing(t *testing.T) {
+func TestSubmit_StandaloneWriteDoesNotAllocate(t *testing.T) {
 	if invariants.Enabled {
 		return // invariant checks allocate
 	}
@@ -197,7 +197,7 @@ func TestSubmitAll_NeverDividesAWriteAmongRaftGroups(t *testing.T) {
 	}
 }
 
-func TestWriteLock_AdmitsOnlyItsOwnerUntilItEnds(t *testing.T) {
+func TestWriteLock_AdmitsOnlyOwnerUntilReleased(t *testing.T) {
 	s := newSet(t)
 	lock, err := s.Writer.LockWrites(t.Context(), s.all[:1])
 	if err != nil {

@@ -26,7 +26,7 @@ type WriteLock struct {
 	partitions []*Partition
 	slots      *ring.Table
 	term       uint64 // Raft term when the lock was acquired; 0 without Raft
-	refused    atomic.Bool
+	wanted     atomic.Bool
 }
 
 // LockWrites acquires a WriteLock on the given partitions, and returns once all earlier writes have
@@ -79,7 +79,7 @@ func (w *Writer) lastProposed(ctx context.Context, p *Partition) (uint64, error)
 		case !ran:
 			return 0, wal.ErrClosed
 		case !st.Leads:
-			return 0, w.set.Reader.Refusal(group)
+			return 0, w.set.Reader.RoutingError(group)
 		case !queued:
 			return st.Last, nil
 		}
@@ -93,7 +93,7 @@ func (w *Writer) lastProposed(ctx context.Context, p *Partition) (uint64, error)
 func (l *WriteLock) Covers(p *Partition) bool { return slices.Contains(l.partitions, p) }
 
 // Wanted reports whether another write has had to wait for the lock.
-func (l *WriteLock) Wanted() bool { return l.refused.Load() }
+func (l *WriteLock) Wanted() bool { return l.wanted.Load() }
 
 // Valid reports whether the owner has been the only writer since LockWrites. A WriteLock becomes
 // invalid when it is released, and after an election or a split.
@@ -115,7 +115,7 @@ func (l *WriteLock) Release() (wanted bool) {
 			p.writeLock = nil
 		}
 	})
-	return l.refused.Load()
+	return l.wanted.Load()
 }
 
 // eachLocked calls f for each partition with that partition locked. It does not release any of the
@@ -131,8 +131,8 @@ const errWriteLocked = wal.BusyError("a script or transaction has locked the par
 
 // rejectWrite records that the lock is wanted, and returns the error for a write that does not come
 // from the owner.
-func (l *WriteLock) refuseWrite() error {
-	l.refused.Store(true)
+func (l *WriteLock) rejectWrite() error {
+	l.wanted.Store(true)
 	return errWriteLocked
 }
 
@@ -146,7 +146,7 @@ func (p *Partition) WriteLocked() bool {
 // that case, it also causes WriteLock.Wanted to return true.
 func (p *Partition) DelaysWrite() bool {
 	defer p.lockForWrite().Unlock()
-	return p.writeLock != nil && p.writeLock.refuseWrite() != nil
+	return p.writeLock != nil && p.writeLock.rejectWrite() != nil
 }
 
 // AwaitUnlocked is like AwaitProposed, but also waits for any prepared transaction to finish, and
@@ -162,7 +162,7 @@ func (w *Writer) AwaitUnlocked(ctx context.Context, p *Partition) error {
 		if err := w.AwaitProposed(ctx, p); err != nil || (before == nil && p.Locks() == nil) {
 			return err
 		}
-		if err := p.Pending().Wait(ctx); err != nil {
+		if err := p.Prepared().Wait(ctx); err != nil {
 			return err
 		}
 	}

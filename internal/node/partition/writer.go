@@ -11,7 +11,7 @@ type Writer struct {
 
 	// RejectedBusy and RejectedNoSpace count the writes to Raft groups that were rejected because
 	// the queue was full and because the disks were full, respectively.
-	RefusedBusy, RefusedNoSpace atomic.Uint64
+	RejectedBusy, RejectedNoSpace atomic.Uint64
 }
 
 // A sequencer assigns each write its place in its partition's order and writes it to the log. There

@@ -75,7 +75,7 @@ func NewGossip(c GossipConfig) *Gossip {
 	n.HandleFrame(FrameUnreachable, g.receiveUnreachable)
 	n.HandleFrame(FrameBrokenLink, g.receiveBrokenLink)
 	n.HandleFrame(FrameProbe, g.prober.receiveProbe)
-	n.HandleFrame(FrameProof, g.prober.receiveProof)
+	n.HandleFrame(FrameProbeAck, g.prober.receiveAck)
 	n.gossip = g
 	return g
 }

@@ -8,7 +8,7 @@ import (
 const (
 	FrameMessages = 1 // Raft messages
 	FrameLeaders  = 2 // see gossip.go
-	FrameDamaged  = 3 // the sender's corrupt replicas
+	FrameCorrupt  = 3 // the sender's corrupt replicas
 	FrameExchange = 4 // cross-partition transaction messages
 	FrameReport   = 8 // see package relay
 	FrameUpdate   = 9
@@ -17,7 +17,7 @@ const (
 	FrameUnreachable = 14 // see links.go
 	FrameBrokenLink  = 15
 	FrameProbe       = 20 // see probe.go
-	FrameProof       = 21
+	FrameProbeAck    = 21
 )
 
 // Call kinds. A call is a request that receives a reply.
@@ -38,7 +38,7 @@ const (
 	CallStandby         = 17 // returns the node's state as a member of a standby cluster
 	CallForget          = 20 // erases deleted values from the node's files
 	CallHash            = 21 // returns a replica's hash at a log index
-	CallSnapshotRoom    = 26 // checks whether the node has enough memory for a snapshot
+	CallSnapshotMemory  = 26 // checks whether the node has enough memory for a snapshot
 	CallEntryMemory     = 29 // reserves or releases memory for large entries
 	CallProgress        = 34 // returns loading progress; the only call handled during startup
 )

@@ -58,7 +58,7 @@ func (g *Gossip) CheckLinks() {
 	members := g.Network.meta.View().Members
 	frame := []byte{FrameUnreachable}
 	for _, m := range members {
-		if m.ID != g.Leaders.self && !g.reaches(m.ID) && !g.isRefusal(m.ID) {
+		if m.ID != g.Leaders.self && !g.reaches(m.ID) && !g.isRejected(m.ID) {
 			frame = append(frame, m.ID[:]...)
 		}
 	}
@@ -102,9 +102,9 @@ func (g *Gossip) reaches(id ring.NodeID) bool {
 
 // isRejected reports whether a member is unreachable by design, because either that member or this
 // node was rolled back to an old copy of its data directory.
-func (g *Gossip) isRefusal(id ring.NodeID) bool {
+func (g *Gossip) isRejected(id ring.NodeID) bool {
 	starts := g.Network.Starts
-	return g.Own.HasFlag(SetBack) || (starts != nil && starts.refuses(id))
+	return g.Own.HasFlag(SetBack) || (starts != nil && starts.rejects(id))
 }
 
 // receiveUnreachable handles a peer's list of unreachable members. For each member that this node

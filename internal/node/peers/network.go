@@ -316,15 +316,15 @@ func (n *Network) CallEach(
 
 // QueryAll is like CallAll, but decodes the replies of a call that is handled by ReplyJSON. The
 // result includes own as this node's reply.
-func AskAll[T any](ctx context.Context, n *Network, kind uint8, own T) map[ring.NodeID]T {
-	answers := map[ring.NodeID]T{n.Self(): own}
+func QueryAll[T any](ctx context.Context, n *Network, kind uint8, own T) map[ring.NodeID]T {
+	results := map[ring.NodeID]T{n.Self(): own}
 	for id, reply := range n.CallAll(ctx, kind, nil) {
-		var answer T
-		if json.Unmarshal(reply, &answer) == nil {
-			answers[id] = answer
+		var result T
+		if json.Unmarshal(reply, &result) == nil {
+			results[id] = result
 		}
 	}
-	return answers
+	return results
 }
 
 // HandleCatchUp registers the handler for AwaitPeers calls from other nodes. The handler waits

@@ -149,7 +149,7 @@ func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
 	})
 }
 
-func TestLeaders_HighestTermCounts(t *testing.T) {
+func TestLeaders_HighestTermWins(t *testing.T) {
 	self := ring.NodeID{1}
 	other := ring.NodeID{2}
 	l := NewLeaders(self, 1)
@@ -164,29 +164,29 @@ func TestLeaders_HighestTermCounts(t *testing.T) {
 // A corruption report must take effect only after CorruptionReportDelay. A leader does not notice
 // immediately that its other voters are gone. If it proposed removing the replica right away, the
 // proposal would stay in its log and remove the replica after its files had been restored.
-func TestStates_DamageCountsOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
+func TestStates_CorruptionReportTakesEffectAfterDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewStates()
 		r := raftgroup.Replica{ID: 7, Node: ring.NodeID{9}}
 		s.Connected(r.Node, 1)
-		s.SetDamaged(r.Node, map[uint32]uint64{1: 7})
-		time.Sleep(DamageReportDelay - time.Millisecond)
+		s.SetCorrupt(r.Node, map[uint32]uint64{1: 7})
+		time.Sleep(CorruptionReportDelay - time.Millisecond)
 		s.Connected(r.Node, 1)
-		s.SetDamaged(r.Node, map[uint32]uint64{1: 7}) // reports are repeated every second
-		if s.IsDamaged(1, r) {
+		s.SetCorrupt(r.Node, map[uint32]uint64{1: 7}) // reports are repeated every second
+		if s.IsCorrupt(1, r) {
 			t.Error("IsCorrupt = true before the delay has passed, want false")
 		}
 		time.Sleep(time.Millisecond)
-		if !s.IsDamaged(1, r) || s.IsDamaged(2, r) || s.IsDamaged(1, raftgroup.Replica{ID: 8, Node: r.Node}) {
+		if !s.IsCorrupt(1, r) || s.IsCorrupt(2, r) || s.IsCorrupt(1, raftgroup.Replica{ID: 8, Node: r.Node}) {
 			t.Error("after the delay, want IsCorrupt = true for the reported replica and false for others")
 		}
 		time.Sleep(SilentMs * time.Millisecond)
-		if s.IsDamaged(1, r) {
+		if s.IsCorrupt(1, r) {
 			t.Error("IsCorrupt = true for a silent node, want false")
 		}
 		s.Connected(r.Node, 1)
-		s.SetDamaged(r.Node, nil)
-		if s.IsDamaged(1, r) {
+		s.SetCorrupt(r.Node, nil)
+		if s.IsCorrupt(1, r) {
 			t.Error("IsCorrupt = true after the node withdrew its report, want false")
 		}
 	})

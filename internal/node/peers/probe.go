@@ -31,7 +31,7 @@ type prober struct {
 	*Gossip
 	// succeededAt is the States.NowMs time at which the newest successful probe started, or 0 if no
 	// probe has succeeded.
-	provenAt atomic.Int64
+	succeededAt atomic.Int64
 
 	// The following fields are accessed only by the Raft loop.
 	probedAt int64  // States.NowMs when probes were last sent
@@ -40,11 +40,11 @@ type prober struct {
 
 // SinceLastProbe returns the time since this node last reached a working leader. If it never has,
 // the time is measured from the call to Begin and the second result is false.
-func (g *Gossip) ProofAge() (age time.Duration, proven bool) {
+func (g *Gossip) SinceLastProbe() (age time.Duration, proven bool) {
 	if g.NoProbes {
 		return 0, true
 	}
-	at := g.prober.provenAt.Load()
+	at := g.prober.succeededAt.Load()
 	return time.Duration(g.states.NowMs()-max(at, g.beganMs)) * time.Millisecond, at != 0
 }
 
@@ -55,11 +55,11 @@ func (p *prober) maintain() {
 		return
 	}
 	now := p.states.NowMs()
-	provenAt := p.provenAt.Load()
-	if now-provenAt < probeEveryMs || now-p.probedAt < probeRetryMs {
+	succeededAt := p.succeededAt.Load()
+	if now-succeededAt < probeEveryMs || now-p.probedAt < probeRetryMs {
 		return
 	}
-	isRetry := p.probedAt > provenAt
+	isRetry := p.probedAt > succeededAt
 	p.probedAt = now
 	if !isRetry && p.probe(p.nearestGroup()) {
 		return
@@ -103,7 +103,7 @@ func (p *prober) probe(group uint32) bool {
 		frame = le.AppendUint64(frame, uint64(startedAt))
 		return p.Network.SendUrgent(leader, frame)
 	}
-	return p.Loop.Host().Read(group, onSuccess(func() { p.recordProof(startedAt) }))
+	return p.Loop.Host().Read(group, onSuccess(func() { p.recordSuccess(startedAt) }))
 }
 
 // receiveProbe acknowledges a probe once a majority has confirmed that this node leads the group.
@@ -115,19 +115,21 @@ func (p *prober) receiveProbe(from ring.NodeID, b []byte) {
 	if group >= uint32(len(p.Leaders.byGroup)) || !p.Leaders.IsSelf(group) {
 		return
 	}
-	proof := append([]byte{FrameProof}, b...)
-	p.Loop.Read(raftgroup.Read{Group: group, Waiter: onSuccess(func() { p.Network.SendUrgent(from, proof) })})
+	ack := append([]byte{FrameProbeAck}, b...)
+	p.Loop.Read(raftgroup.Read{Group: group, Waiter: onSuccess(func() { p.Network.SendUrgent(from, ack) })})
 }
 
-func (p *prober) receiveProof(_ ring.NodeID, b []byte) {
+func (p *prober) receiveAck(_ ring.NodeID, b []byte) {
 	if len(b) == probeBytes && le.Uint64(b[4:]) == p.Network.self.Boot {
 		startedAt := int64(le.Uint64(b[12:]))
-		p.Loop.Do(func() { p.recordProof(startedAt) })
+		p.Loop.Do(func() { p.recordSuccess(startedAt) })
 	}
 }
 
 // recordSuccess records that the probe sent at startedAt succeeded. It must run on the Raft loop.
-func (p *prober) recordProof(startedAt int64) { p.provenAt.Store(max(p.provenAt.Load(), startedAt)) }
+func (p *prober) recordSuccess(startedAt int64) {
+	p.succeededAt.Store(max(p.succeededAt.Load(), startedAt))
+}
 
 // onSuccess is a raftgroup.Waiter that calls the function on success and ignores failures.
 type onSuccess func()

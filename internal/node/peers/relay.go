@@ -155,7 +155,7 @@ func (r *relayer) silentMembers() (silent []ring.NodeID) {
 func (r *relayer) sendNews() {
 	table := r.lockTable()
 	defer r.mu.Unlock() // held while sending, so that updates are sent in version order
-	if news, ok := table.News(); ok {
+	if news, ok := table.Publish(); ok {
 		r.sendToContacts(r.view.Members, news.Append([]byte{FrameUpdate}))
 	}
 }

@@ -65,17 +65,17 @@ type Starts struct {
 	logEnd func() uint64 // returns the log's end position; called only by Run
 	wake   chan struct{} // wakes Run to store an important change immediately
 
-	mu      sync.Mutex
-	frame   []byte                 // guarded by mu; the encoded durable history, or nil if unknown
-	file    startsFile             // guarded by mu
-	dirty   bool                   // guarded by mu; whether file has unsaved changes
-	refused map[ring.NodeID]uint64 // guarded by mu; boot ID of each rolled-back peer
+	mu       sync.Mutex
+	frame    []byte                 // guarded by mu; the encoded durable history, or nil if unknown
+	file     startsFile             // guarded by mu
+	dirty    bool                   // guarded by mu; whether file has unsaved changes
+	rejected map[ring.NodeID]uint64 // guarded by mu; boot ID of each rolled-back peer
 }
 
 // NewStarts loads the starts file and registers the handler for FrameStarts. It must be called
 // before Network.Listen.
 func NewStarts(c Local, logEnd func() uint64) *Starts {
-	s := &Starts{Local: c, logEnd: logEnd, wake: make(chan struct{}, 1), refused: map[ring.NodeID]uint64{}}
+	s := &Starts{Local: c, logEnd: logEnd, wake: make(chan struct{}, 1), rejected: map[ring.NodeID]uint64{}}
 	s.file.Seen = map[string]mark{}
 	if err := c.Dir.Load(datadir.StartsFile, &s.file); err != nil {
 		c.Logger.Warn("cannot read the startup history; a rollback to an old copy of a data directory "+
@@ -112,7 +112,7 @@ func (s *Starts) record(from ring.NodeID, body []byte) (missing mark) {
 	if known && !slices.ContainsFunc(history, func(m mark) bool { return m.includes(seen) }) {
 		return seen
 	}
-	delete(s.refused, from) // the operator may have restored the correct directory
+	delete(s.rejected, from) // the operator may have restored the correct directory
 	if n := len(history); n > 0 && history[n-1] != seen {
 		s.file.Seen[from.String()] = history[n-1]
 		s.dirty = true
@@ -130,7 +130,7 @@ func (s *Starts) checkGreeting(from ring.NodeID, boot uint64, frame []byte) erro
 	if missing := s.record(from, frame[1:]); missing != (mark{}) && missing.Boot != boot {
 		s.Logger.Error("rejecting a peer that was rolled back to an old copy of its data directory", "peer", from)
 		s.mu.Lock()
-		s.refused[from] = boot
+		s.rejected[from] = boot
 		s.mu.Unlock()
 	}
 	return s.admit(from, boot)
@@ -141,21 +141,21 @@ func (s *Starts) checkGreeting(from ring.NodeID, boot uint64, frame []byte) erro
 func (s *Starts) admit(node ring.NodeID, boot uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.refused[node] != boot {
+	if s.rejected[node] != boot {
 		return nil
 	}
 	text := SetBackText
 	if len(s.Dir.Halted()) > 0 {
 		text = setBackButNeededText
 	}
-	return &transport.RefusedError{Code: transport.SetBack, Text: text}
+	return &transport.RejectedError{Code: transport.SetBack, Text: text}
 }
 
 // rejects reports whether this node currently rejects a peer as rolled back.
-func (s *Starts) refuses(node ring.NodeID) bool {
+func (s *Starts) rejects(node ring.NodeID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.refused[node] != 0
+	return s.rejected[node] != 0
 }
 
 // Rejected records that a peer has rejected this node as rolled back, with text as the reason. From
@@ -164,7 +164,7 @@ func (s *Starts) refuses(node ring.NodeID) bool {
 //
 // The exception is a rejection from a peer with halted replicas. In that case such a leader has
 // already been elected, and the cluster may need this node's votes until the peer is replaced.
-func (s *Starts) Refused(text string) {
+func (s *Starts) Rejected(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if abstains := text != setBackButNeededText; abstains != s.file.Abstains {
@@ -199,7 +199,7 @@ func (s *Starts) SetBack() (ids []string) {
 	view := s.Meta.View()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for node := range s.refused {
+	for node := range s.rejected {
 		if view != nil && !view.Tombstoned(node) {
 			ids = append(ids, node.String())
 		}

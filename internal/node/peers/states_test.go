@@ -11,7 +11,7 @@ import (
 // Two nodes have changed address, one after the other. This node knows the peer's new address only
 // from the meta state, and has received messages from an earlier process at the old address. Once
 // that process falls silent, resolve must try both addresses.
-func TestResolve_UsesTheAddressOfThePeersLatestRun(t *testing.T) {
+func TestResolve_UsesAddressOfLatestProcess(t *testing.T) {
 	t.Parallel()
 	s := NewStates()
 	peer := ring.NodeID{7}
@@ -32,7 +32,7 @@ func TestResolve_UsesTheAddressOfThePeersLatestRun(t *testing.T) {
 	})
 }
 
-func TestResolve_NodeAnswersAMemberWhoseJoinItHasMissed(t *testing.T) {
+func TestResolve_FindsMemberMissingFromMetaState(t *testing.T) {
 	s := NewStates()
 	peer := ring.NodeID{7}
 	s.Connected(peer, 1)

@@ -218,8 +218,8 @@ func (t *Trust) await(ctx context.Context, peer ring.NodeID, revision uint64) er
 // isAbsent reports whether err shows that nothing is listening at a peer's address, or that a
 // different node is.
 func isAbsent(err error) bool {
-	if refused, ok := errors.AsType[*transport.RefusedError](err); ok {
-		return refused.Code == transport.WrongNode || refused.Code == transport.OwnAddress
+	if rejected, ok := errors.AsType[*transport.RejectedError](err); ok {
+		return rejected.Code == transport.WrongNode || rejected.Code == transport.OwnAddress
 	}
 	return errors.Is(err, syscall.ECONNREFUSED)
 }

@@ -14,7 +14,7 @@ import (
 
 // The test parses kinds.go and checks that every kind added after release 0.3.0 is assigned a
 // cluster version, which keeps it from being sent to nodes that do not understand it.
-func TestKinds_EachOneThatRelease030LacksHasAVersion(t *testing.T) {
+func TestKinds_AddedAfterRelease030HaveVersion(t *testing.T) {
 	file, err := parser.ParseFile(token.NewFileSet(), "kinds.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)

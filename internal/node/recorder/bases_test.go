@@ -54,7 +54,7 @@ func (g *rig) expectBases(want ...uint64) {
 
 // The recorder must keep enough base snapshots to cover the retention period, also across a
 // restart, but must delete the retired ones when it runs out of space.
-func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
+func TestBases_CoverRetentionPeriodUnlessSpaceRunsOut(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	begun := g.now
 	step := (25 * time.Minute).Milliseconds()
@@ -80,7 +80,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g.expect(Range{50, 80})
 
 	g.snapshot()
-	g.NoteRequest(changelog.Request{User: "ops"})
+	g.RecordRequest(changelog.Request{User: "ops"})
 	g.Close()
 	g = newRig(t, g.fs, nil)
 	g.expectBases(50, 80)
@@ -108,7 +108,7 @@ func (g *rig) steps(n int, pause time.Duration) {
 
 // With a tiny DiskPercent, the recorder still keeps the last minute of changes. It nevertheless
 // leaves part of the disk free, and deletes old files for a large record or on request.
-func TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom(t *testing.T) {
+func TestTrim_KeepsLastMinuteButLeavesFreeSpace(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.DiskPercent = 1 })
 	g.fs.SetLimit(1 << 20)
 	g.steps(10, 20*time.Second)
@@ -135,7 +135,7 @@ func TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom(t *testing.T) {
 	}
 }
 
-func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
+func TestHold_SurvivesRestartAndFullDiskButExpires(t *testing.T) {
 	change := func(o *Options) { o.Keep, o.DiskPercent = time.Minute, 1 }
 	g := newRig(t, vfs.NewMem(), change)
 	g.fs.SetLimit(1 << 20)
@@ -163,7 +163,7 @@ func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
 	}
 }
 
-func TestErase_LeavesWhatUndoNeedsAfterThatTime(t *testing.T) {
+func TestErase_KeepsFilesForLaterUndoTargets(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	g.steps(2, time.Minute)
 	upTo := g.now
@@ -176,7 +176,7 @@ func TestErase_LeavesWhatUndoNeedsAfterThatTime(t *testing.T) {
 	g.expect(Range{2, 4})
 }
 
-func TestStalls_AreTheLateCommitsAndSurviveARestart(t *testing.T) {
+func TestStalls_RecordLateCommitsAndSurviveRestart(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	apply := func(message []byte) {
 		entry := command.AppendTransaction(command.Begin(nil), message)

@@ -14,13 +14,13 @@ type burst struct {
 	largest atomic.Int64 // in bytes
 
 	mu    sync.Mutex
-	batch batchName // guarded by mu; the latest transaction with a large record
-	bytes int64     // guarded by mu; total size of its large records in all partitions
+	txn   transactionKey // guarded by mu; the latest transaction with a large record
+	bytes int64          // guarded by mu; total size of its large records in all partitions
 }
 
 // transactionKey identifies a cross-partition transaction. It is the same for all of the
 // transaction's records.
-type batchName struct {
+type transactionKey struct {
 	id    changelog.BatchID
 	first changelog.Member // used on a standalone node, where transactions have no IDs
 }
@@ -33,11 +33,11 @@ func (t *Track) chargeLarge(batch changelog.Batch, size int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(batch.Members) > 0 {
-		name := batchName{batch.ID, batch.Members[0]}
-		if name == b.batch {
+		name := transactionKey{batch.ID, batch.Members[0]}
+		if name == b.txn {
 			bytes += b.bytes
 		}
-		b.batch = name
+		b.txn = name
 		b.bytes = bytes
 	}
 	b.largest.Store(max(b.largest.Load(), bytes))

@@ -33,7 +33,7 @@ func (g *rig) largeHash(name string, fields int) *store.DetachedValue {
 
 // An entry that mixes ordinary ops with references to sideloaded values must be recorded with each
 // value inlined at its original position.
-func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
+func TestWrite_InlinesSideloadedValuesInOrder(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	var entry, want []byte
 	put := func(value []byte) {
@@ -76,7 +76,7 @@ func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 
 // Encoding must not copy a sideloaded value a second time, because a garbage collection that starts
 // during a huge copy would pause all clients.
-func TestEncode_DoesNotCopyATakenValue(t *testing.T) {
+func TestEncode_DoesNotCopySideloadedValue(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	value := g.largeHash("a", 50_000)
 	limit := uint64(value.MaxBytes()) * 5 / 4

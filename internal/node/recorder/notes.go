@@ -81,7 +81,7 @@ func (r *Recorder) load(name string, into any) {
 
 // RecordRequest records a client's request to flush or swap databases. The strings in request must
 // not exceed one kilobyte. RecordRequest does not block. r may be nil.
-func (r *Recorder) NoteRequest(request changelog.Request) {
+func (r *Recorder) RecordRequest(request changelog.Request) {
 	if r == nil {
 		return
 	}
@@ -101,7 +101,7 @@ func (r *Recorder) Requests() []changelog.Request {
 // recordStall records a stall (see Stalls). A stall matters only if it is close in time to a base
 // snapshot, but that snapshot may not be on disk yet or may be on another node. The recorder
 // therefore keeps the longest stalls within the retention period.
-func (r *Recorder) noteStall(stall changelog.Stall) {
+func (r *Recorder) recordStall(stall changelog.Stall) {
 	expired := stall.To - r.Keep.Milliseconds()
 	r.stalls.update(r, func(all []changelog.Stall) []changelog.Stall {
 		all = slices.DeleteFunc(all, func(s changelog.Stall) bool { return s.To < expired })

@@ -107,7 +107,7 @@ func (t *Track) readFile(f *file, page *changelog.Page, search *changelog.Search
 		case isFirst:
 			page.Passed = block.Passed
 		case block.After != page.Last:
-			return changelog.ErrDamaged
+			return changelog.ErrCorrupt
 		}
 		block.Skip(page.Last)
 		for i := range block.Records {

@@ -131,7 +131,7 @@ func TestRead_StartsAtAnyIndexOfAnyFile(t *testing.T) {
 	}
 }
 
-func TestOpen_AfterAPowerCutTheReplayCompletesTheHistory(t *testing.T) {
+func TestOpen_ReplayCompletesChangeLogAfterPowerLoss(t *testing.T) {
 	for seed := range int64(10) {
 		before := newRig(t, vfs.NewMem(), nil)
 		before.put(5, key)
@@ -146,7 +146,7 @@ func TestOpen_AfterAPowerCutTheReplayCompletesTheHistory(t *testing.T) {
 	}
 }
 
-func TestGap_IsKnownWhateverItsCause(t *testing.T) {
+func TestGap_IsReportedForEveryCause(t *testing.T) {
 	for cause, countGap := range map[string]func(g *rig){
 		"a snapshot": func(g *rig) {
 			g.track = nil
@@ -179,7 +179,7 @@ func TestGap_IsKnownWhateverItsCause(t *testing.T) {
 	}
 }
 
-func TestGap_DoesNotFollowOneWriteThatExceedsTheBuffers(t *testing.T) {
+func TestGap_IsNotCausedBySingleOversizedWrite(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.BufferBytes = 2 * largeBytes })
 	large := make([]byte, 4*largeBytes)
 	g.put(1, large)
@@ -190,7 +190,7 @@ func TestGap_DoesNotFollowOneWriteThatExceedsTheBuffers(t *testing.T) {
 	g.expect(Range{0, 4}, Range{5, 6})
 }
 
-func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
+func TestRead_ReportsCorruptFileAsGap(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	g.put(3, key)
 	g.track.Flush()
@@ -206,7 +206,7 @@ func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
 	}
 }
 
-func TestCheckFiles_DetectsLostFilesAndTheHistoryContinues(t *testing.T) {
+func TestCheckFiles_DetectsLostFilesAndKeepsRecording(t *testing.T) {
 	for cause, countGap := range map[string]func(g *rig, path string) error{
 		"a deleted directory": func(g *rig, path string) error {
 			return errors.Join(g.fs.Remove(path), g.fs.Remove(g.Dir))
@@ -256,7 +256,7 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	}
 }
 
-func TestTrim_DeletesNothingThatIsOldOnlyByAClockThatHasJumped(t *testing.T) {
+func TestTrim_DeletesNothingAfterClockJump(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	for range 3 {
 		g.put(1, make([]byte, 40<<10))
@@ -270,7 +270,7 @@ func TestTrim_DeletesNothingThatIsOldOnlyByAClockThatHasJumped(t *testing.T) {
 	g.expect(Range{0, 3})
 }
 
-func TestRewind_LetsNewWritesTakeTheIndexesOfACutLog(t *testing.T) {
+func TestRewind_LetsNewWritesReuseTruncatedIndexes(t *testing.T) {
 	before := newRig(t, vfs.NewMem(), nil)
 	for range 2 {
 		before.put(3, key)
@@ -285,7 +285,7 @@ func TestRewind_LetsNewWritesTakeTheIndexesOfACutLog(t *testing.T) {
 	g.expect(Range{0, 4})
 }
 
-func TestApply_AllocatesNothingAndWakesAReader(t *testing.T) {
+func TestApply_DoesNotAllocateAndWakesReader(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	changed := g.track.Changed(0)
 	for range 2 { // let both buffers grow to full size

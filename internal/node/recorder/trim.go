@@ -89,8 +89,8 @@ func (r *Recorder) Expect(bytes int64) {
 func (r *Recorder) trimFor(bytes int64) {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
-	if most := r.measure() - bytes; r.used() > most {
-		r.trimTo(most)
+	if maxBytes := r.measure() - bytes; r.used() > maxBytes {
+		r.trimTo(maxBytes)
 	}
 }
 
@@ -102,17 +102,17 @@ func (r *Recorder) trim() {
 }
 
 // trimTo is like trim, but uses maxBytes as the limit instead of Capacity. r.trimming must be held.
-func (r *Recorder) trimTo(most int64) {
+func (r *Recorder) trimTo(maxBytes int64) {
 	defer r.measure()
 	expired := min(r.cutoff(r.Keep), r.Ago(r.Keep)) - marginMs // a clock jump must not expire any files
 	lastMinute := min(r.cutoff(recent), r.Ago(recent)) - marginMs
 	for _, old := range r.inDeletionOrder() {
-		limit := most
+		limit := maxBytes
 		switch {
 		case old.until < expired && r.running.Load():
 			limit = 0
 		case old.until < lastMinute && !old.inLog:
-			limit = min(most, r.share())
+			limit = min(maxBytes, r.share())
 		}
 		if r.used() <= limit {
 			continue

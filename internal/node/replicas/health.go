@@ -24,8 +24,8 @@ func (s *Supervisor) checkProgress() {
 	s.Peers.SetLags(host.Lags())
 
 	limiter := s.Partitions.Limiter
-	paused := limiter.Intake.Paused()
-	limiter.Intake.SetOutdated(paused || host.Stuck() || s.Own.HasFlag(peers.DiskFull|peers.DiskStalled))
+	paused := limiter.Follower.Paused()
+	limiter.Follower.SetOutdated(paused || host.Stuck() || s.Own.HasFlag(peers.DiskFull|peers.DiskStalled))
 	if !s.Gossip.SetFlag(peers.OutOfMemory, paused) {
 		return
 	}

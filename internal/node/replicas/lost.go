@@ -15,7 +15,7 @@ import (
 // is safe for concurrent use.
 type Lost struct {
 	mu      sync.Mutex
-	damaged map[uint32]*damagedReplica // by group; guarded by mu
+	corrupt map[uint32]*corruptReplica // by group; guarded by mu
 	gone    map[uint32]uint64          // highest removed replica ID, by group; guarded by mu
 
 	// Dropped counts the replicas removed since startup. Replaced counts those among them that were
@@ -25,41 +25,41 @@ type Lost struct {
 
 // NewLost returns an empty Lost.
 func NewLost() *Lost {
-	return &Lost{damaged: make(map[uint32]*damagedReplica), gone: make(map[uint32]uint64)}
+	return &Lost{corrupt: make(map[uint32]*corruptReplica), gone: make(map[uint32]uint64)}
 }
 
 // Corrupt returns the last hard state of the group's corrupt replica. If there is no such replica,
 // the Replica field of the result is 0.
-func (l *Lost) Damaged(group uint32) (hard raftgroup.HardState) {
-	if damaged := l.damagedIn(group); damaged != nil {
-		hard = damaged.hard
+func (l *Lost) Corrupt(group uint32) (hard raftgroup.HardState) {
+	if corrupt := l.corruptIn(group); corrupt != nil {
+		hard = corrupt.hard
 	}
 	return hard
 }
 
 // corruptIn returns the group's corrupt replica on this node, or nil if there is none.
-func (l *Lost) damagedIn(group uint32) *damagedReplica {
+func (l *Lost) corruptIn(group uint32) *corruptReplica {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.damaged[group]
+	return l.corrupt[group]
 }
 
 // CorruptGroups returns, in ascending order, the groups that have a corrupt replica on this node.
-func (l *Lost) DamagedGroups() []uint32 {
+func (l *Lost) CorruptGroups() []uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Sorted(maps.Keys(l.damaged))
+	return slices.Sorted(maps.Keys(l.corrupt))
 }
 
 // setCorrupt records r as the group's corrupt replica. A nil r clears the record.
-func (l *Lost) setDamaged(group uint32, r *damagedReplica) {
+func (l *Lost) setCorrupt(group uint32, r *corruptReplica) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if r == nil {
-		delete(l.damaged, group)
+		delete(l.corrupt, group)
 		return
 	}
-	l.damaged[group] = r
+	l.corrupt[group] = r
 }
 
 // GoneUpTo returns the highest ID among the group's removed replicas, or 0 if none was removed.
@@ -72,7 +72,7 @@ func (l *Lost) GoneUpTo(group uint32) uint64 {
 // MayCreate implements split.Replicas. It reports whether a replica with the given ID may be
 // created on this node.
 func (l *Lost) MayCreate(group uint32, id uint64) bool {
-	return id > l.GoneUpTo(group) && l.damagedIn(group) == nil
+	return id > l.GoneUpTo(group) && l.corruptIn(group) == nil
 }
 
 // SetGone records that the group's replica with the given ID was removed.
@@ -88,13 +88,13 @@ func (l *Lost) SetGone(group uint32, id uint64) {
 func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for group, damaged := range l.damaged {
-		if l.gone[group] < damaged.hard.Replica {
-			recs = append(recs, raftgroup.StateRecord(group, damaged.hard))
+	for group, corrupt := range l.corrupt {
+		if l.gone[group] < corrupt.hard.Replica {
+			recs = append(recs, raftgroup.StateRecord(group, corrupt.hard))
 		}
 	}
 	for group, id := range l.gone {
-		if damaged := l.damaged[group]; damaged != nil && id < damaged.hard.Replica {
+		if corrupt := l.corrupt[group]; corrupt != nil && id < corrupt.hard.Replica {
 			continue // superseded by the newer replica's state record
 		}
 		if id > 0 && !runs(group) {
@@ -105,4 +105,4 @@ func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
 }
 
 // IsCorrupt reports whether the group's replica is quarantined because it is corrupt.
-func (l *Lost) IsDamaged(group uint32) bool { return l.damagedIn(group) != nil }
+func (l *Lost) IsCorrupt(group uint32) bool { return l.corruptIn(group) != nil }

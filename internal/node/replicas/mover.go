@@ -63,7 +63,7 @@ func (m *Mover) peerView() *reconfig.View {
 		Progress: m.Loop.Host().Progress, Declines: m.Own.DeclinesLeadership(), PeerDeclines: m.peerDeclinesLeadership,
 		CanReconfigure:   !m.Own.Impaired(),
 		Heard:            func(node ring.NodeID) bool { return !m.Peers.Silent(node) },
-		Damaged:          m.Peers.IsDamaged,
+		Corrupt:          m.Peers.IsCorrupt,
 		Empty:            m.isEmpty,
 		HasReservedSplit: func(group uint32) bool { return group > 0 && m.Meta.View().HasReservedSplit(int(group)-1) },
 	}
@@ -94,9 +94,9 @@ func (m *Mover) advanceMove(
 		m.Logger.Warn("a new replica is not responding although its node is; assigning it a new ID",
 			"group", st.Group, "replica", a.Lost)
 	}
-	if a.Damaged != 0 {
+	if a.Corrupt != 0 {
 		m.Logger.Warn("a replica is corrupt; removing it from its group and creating a replacement",
-			"group", st.Group, "replica", a.Damaged)
+			"group", st.Group, "replica", a.Corrupt)
 	}
 	if a.Change != nil {
 		if err := m.Loop.Host().Reconfigure(st.Group, *a.Change); err != nil {

@@ -39,7 +39,7 @@ import (
 // all the data by restoring their files.
 
 // corruptReplica describes a quarantined replica.
-type damagedReplica struct {
+type corruptReplica struct {
 	hard       raftgroup.HardState
 	unreadable []string // unreadable snapshots that discard has yet to mark
 	discarding bool     // accessed only by the Raft loop
@@ -65,15 +65,15 @@ type Remover struct {
 // Raft loop starts.
 func (r *Remover) Quarantine(
 	group uint32, hard raftgroup.HardState, why error, problems []snapshot.Problem,
-) (refusal string) {
-	if refusal := r.checkReplaceable(group); refusal != "" {
-		return refusal
+) (reason string) {
+	if reason := r.checkReplaceable(group); reason != "" {
+		return reason
 	}
 	files, err := snapshot.Bad(r.FS, r.Dir.SnapshotDir(), group)
 	if err != nil {
 		return err.Error()
 	}
-	lost := &damagedReplica{hard: hard}
+	lost := &corruptReplica{hard: hard}
 	for _, p := range problems {
 		if p.Aside == "" {
 			lost.unreadable = append(lost.unreadable, p.Path)
@@ -86,7 +86,7 @@ func (r *Remover) Quarantine(
 	}
 	p := r.Partitions.OfGroup(group)
 	p.Open()
-	r.Lost.setDamaged(group, lost)
+	r.Lost.setCorrupt(group, lost)
 	r.Logger.Error("a replica on this node is corrupt and cannot be repaired; other nodes will replace it",
 		"partition", p.Number, "replica", hard.Replica, "files", files, "err", why)
 	return ""
@@ -116,18 +116,18 @@ func (r *Remover) checkReplaceable(group uint32) string {
 
 // corruptEntryBytes is the size of one entry in a peers.FrameCorrupt frame. Each entry consists of
 // a group (u32) and a replica ID (u64).
-const damagedBytes = 12
+const corruptEntryBytes = 12
 
 // BroadcastCorrupt sends the list of this node's corrupt replicas to all other members.
-func (r *Remover) BroadcastDamaged() {
-	groups := r.Lost.DamagedGroups()
+func (r *Remover) BroadcastCorrupt() {
+	groups := r.Lost.CorruptGroups()
 	view := r.Meta.View()
 	if len(groups) == 0 || view == nil {
 		return
 	}
-	frame := []byte{peers.FrameDamaged}
+	frame := []byte{peers.FrameCorrupt}
 	for _, group := range groups {
-		if id := r.Lost.Damaged(group).Replica; id != 0 {
+		if id := r.Lost.Corrupt(group).Replica; id != 0 {
 			frame = le.AppendUint32(frame, group)
 			frame = le.AppendUint64(frame, id)
 		}
@@ -141,41 +141,41 @@ func (r *Remover) BroadcastDamaged() {
 
 // removeCorrupt starts discarding the group's corrupt replica, if it has one and the group has
 // removed it. It must run on the Raft loop.
-func (r *Remover) removeDamaged(group uint32, pl *meta.Placement) {
-	damaged := r.Lost.damagedIn(group)
-	if damaged == nil || damaged.discarding || !r.Meta.Current() ||
-		!reconfig.Unwanted(&raftgroup.Status{Group: group, Replica: damaged.hard.Replica}, pl, r.Dir.Node) {
+func (r *Remover) removeCorrupt(group uint32, pl *meta.Placement) {
+	corrupt := r.Lost.corruptIn(group)
+	if corrupt == nil || corrupt.discarding || !r.Meta.Current() ||
+		!reconfig.Unwanted(&raftgroup.Status{Group: group, Replica: corrupt.hard.Replica}, pl, r.Dir.Node) {
 		return
 	}
-	damaged.discarding = true
-	r.Go(func(ctx context.Context) { r.discard(ctx, r.Partitions.OfGroup(group), damaged) })
+	corrupt.discarding = true
+	r.Go(func(ctx context.Context) { r.discard(ctx, r.Partitions.OfGroup(group), corrupt) })
 }
 
 // discard deletes a corrupt replica after its group has removed it.
-func (r *Remover) discard(ctx context.Context, p *partition.Partition, damaged *damagedReplica) {
+func (r *Remover) discard(ctx context.Context, p *partition.Partition, corrupt *corruptReplica) {
 	group := partition.GroupID(p.Number)
-	done := r.retry(ctx, p, func() error { return r.markBad(damaged) }) &&
-		r.retry(ctx, p, func() error { return r.recordGone(ctx, group, damaged.hard.Replica) }) &&
+	done := r.retry(ctx, p, func() error { return r.markBad(corrupt) }) &&
+		r.retry(ctx, p, func() error { return r.recordGone(ctx, group, corrupt.hard.Replica) }) &&
 		r.retry(ctx, p, func() error { return r.DropFiles(p) })
 	if !done {
 		return
 	}
-	r.Lost.setDamaged(group, nil)
+	r.Lost.setCorrupt(group, nil)
 	r.Lost.Replaced.Add(1)
 	r.Logger.Warn("removed a corrupt replica and moved its corrupt files to "+
 		r.Dir.DamagedDir()+"; other nodes will send the data for its replacement",
-		"partition", p.Number, "replica", damaged.hard.Replica)
+		"partition", p.Number, "replica", corrupt.hard.Replica)
 	r.Loop.Wake()
 }
 
 // markBad renames the replica's unreadable files, so that they are not used after a restart even if
 // they become readable again.
-func (r *Remover) markBad(damaged *damagedReplica) error {
-	for len(damaged.unreadable) > 0 {
-		if _, err := snapshot.SetAside(r.FS, damaged.unreadable[0]); err != nil {
+func (r *Remover) markBad(corrupt *corruptReplica) error {
+	for len(corrupt.unreadable) > 0 {
+		if _, err := snapshot.SetAside(r.FS, corrupt.unreadable[0]); err != nil {
 			return err
 		}
-		damaged.unreadable = damaged.unreadable[1:]
+		corrupt.unreadable = corrupt.unreadable[1:]
 	}
 	return nil
 }

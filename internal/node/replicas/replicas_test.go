@@ -61,7 +61,7 @@ func newSupervisor(t *testing.T, placements []meta.Placement) *Supervisor {
 	}
 }
 
-func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T) {
+func TestMaintain_VisitsRemoteGroupsOnlyWhenNeeded(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*Supervisor, *meta.State)
@@ -70,7 +70,7 @@ func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T)
 		{"idle", func(*Supervisor, *meta.State) {}, 0},
 		{"a split", func(_ *Supervisor, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
 		{"copying for a split", func(s *Supervisor, _ *meta.State) { s.Splits = &fakeSplits{copying: true} }, 901},
-		{"damage", func(s *Supervisor, _ *meta.State) { s.Lost.setDamaged(7, new(damagedReplica)) }, 901},
+		{"damage", func(s *Supervisor, _ *meta.State) { s.Lost.setCorrupt(7, new(corruptReplica)) }, 901},
 	} {
 		view := &meta.State{Placements: make([]meta.Placement, 900)}
 		s := newSupervisor(t, view.Placements)
@@ -81,7 +81,7 @@ func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T)
 	}
 }
 
-func TestUnknownGroup_CreatesOnlyAReplicaThatIsWantedAndWasNeverHere(t *testing.T) {
+func TestUnknownGroup_CreatesOnlyNewAssignedReplicas(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		kind    raftpb.MessageType
@@ -93,7 +93,7 @@ func TestUnknownGroup_CreatesOnlyAReplicaThatIsWantedAndWasNeverHere(t *testing.
 		{"a vote request", raftpb.MsgVote, 5, func(*Lost) {}, false},
 		{"another node's replica", raftpb.MsgHeartbeat, 4, func(*Lost) {}, false},
 		{"a removed replica", raftpb.MsgHeartbeat, 5, func(l *Lost) { l.SetGone(1, 5) }, false},
-		{"a corrupt replica", raftpb.MsgHeartbeat, 5, func(l *Lost) { l.setDamaged(1, new(damagedReplica)) }, false},
+		{"a corrupt replica", raftpb.MsgHeartbeat, 5, func(l *Lost) { l.setCorrupt(1, new(corruptReplica)) }, false},
 	} {
 		s := newSupervisor(t, []meta.Placement{{Target: []meta.Replica{{ID: 4, Node: second}, {ID: 5, Node: self}}, NextID: 6}})
 		c.prepare(s.Lost)
@@ -108,7 +108,7 @@ func TestUnknownGroup_CreatesOnlyAReplicaThatIsWantedAndWasNeverHere(t *testing.
 	}
 }
 
-func TestQuarantine_NeedsAMajorityOfOtherVotersThatTheMetaStateKnows(t *testing.T) {
+func TestQuarantine_RequiresMajorityOfOtherVoters(t *testing.T) {
 	voters := []meta.Replica{{ID: 1, Node: self}, {ID: 2, Node: second}, {ID: 3, Node: third}}
 	s := newSupervisor(t, []meta.Placement{{Actual: voters}, {Actual: voters[:2]}})
 	r := Remover{Config: s.Config}
@@ -119,20 +119,20 @@ func TestQuarantine_NeedsAMajorityOfOtherVotersThatTheMetaStateKnows(t *testing.
 	}
 }
 
-func TestLost_RecordsKeepWhatNoRunningReplicaWrites(t *testing.T) {
+func TestLost_RecordsOmitGroupsWithRunningReplica(t *testing.T) {
 	l := NewLost()
 	hard := raftgroup.HardState{Replica: 9, Term: 3}
 	l.SetGone(1, 4) // replaced by a running replica
 	l.SetGone(2, 4)
 	l.SetGone(3, 4) // replaced by a corrupt replica
-	l.setDamaged(3, &damagedReplica{hard: hard})
+	l.setCorrupt(3, &corruptReplica{hard: hard})
 	want := []wal.Record{raftgroup.StateRecord(3, hard), raftgroup.GoneRecord(2, 4)}
 	if got := l.Records(func(group uint32) bool { return group == 1 }); !reflect.DeepEqual(got, want) {
 		t.Errorf("Records() = %v, want %v", got, want)
 	}
 }
 
-func TestReceiveDamaged_PassesWellFormedFramesOn(t *testing.T) {
+func TestReceiveDamaged_AcceptsOnlyWellFormedFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSupervisor(t, make([]meta.Placement, 1))
 		s.Peers = peers.NewStates()
@@ -140,16 +140,16 @@ func TestReceiveDamaged_PassesWellFormedFramesOn(t *testing.T) {
 		frame := le.AppendUint64([]byte{1, 0, 0, 0}, 7)
 		s.Peers.Connected(second, 1)
 		s.Peers.Connected(third, 1)
-		s.ReceiveDamaged(second, frame)
-		s.ReceiveDamaged(third, frame[1:])
-		time.Sleep(peers.DamageReportDelay) // advances the simulated clock
-		if !s.Peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: second}) || s.Peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: third}) {
+		s.ReceiveCorrupt(second, frame)
+		s.ReceiveCorrupt(third, frame[1:])
+		time.Sleep(peers.CorruptionReportDelay) // advances the simulated clock
+		if !s.Peers.IsCorrupt(1, raftgroup.Replica{ID: 7, Node: second}) || s.Peers.IsCorrupt(1, raftgroup.Replica{ID: 7, Node: third}) {
 			t.Error("the well-formed frame was ignored or the truncated frame was accepted")
 		}
 	})
 }
 
-func TestSchedule_ChangeBringsTheNextPassForwardButNotWithoutAPause(t *testing.T) {
+func TestSchedule_ChangeTriggersEarlyPassAfterMinInterval(t *testing.T) {
 	var s schedule
 	now := time.Now()
 	if !s.begin(now, 1) || s.begin(now.Add(reconfig.Every-1), 1) {

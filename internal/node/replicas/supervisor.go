@@ -125,7 +125,7 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 		}
 		st, here := s.Loop.Host().Status(group)
 		if !here {
-			s.Remover.removeDamaged(group, pl) // the meta group's replica is never quarantined
+			s.Remover.removeCorrupt(group, pl) // the meta group's replica is never quarantined
 			continue
 		}
 		if splitOff && !st.Halted {
@@ -166,7 +166,7 @@ func (s *Supervisor) excuseVoters(st *raftgroup.Status, pl *meta.Placement, view
 	// the replica has synced all later entries.
 	missedChange := pl.ActualIndex > st.Conf.Index
 	for _, voter := range st.Awaited {
-		if missedChange || view.Tombstoned(voter.Node) || s.Peers.IsDamaged(st.Group, voter) {
+		if missedChange || view.Tombstoned(voter.Node) || s.Peers.IsCorrupt(st.Group, voter) {
 			s.Loop.Host().StopWaiting(st.Group, voter.ID)
 		}
 	}
@@ -207,7 +207,7 @@ func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
 			groups = append(groups, group)
 		}
 	}
-	if !s.splitting && !s.Splits.Copying() && len(s.Lost.DamagedGroups()) == 0 {
+	if !s.splitting && !s.Splits.Copying() && len(s.Lost.CorruptGroups()) == 0 {
 		s.Loop.Host().Groups(add)
 		return groups
 	}
@@ -231,7 +231,7 @@ func (s *Supervisor) UnknownGroup(m *raftgroup.Message) {
 	}
 	p := s.Partitions.OfGroup(m.Group)
 	pl := view.Group(uint64(m.Group))
-	vacant := p.Mode() == partition.ModeAbsent && !s.Lost.IsDamaged(m.Group)
+	vacant := p.Mode() == partition.ModeAbsent && !s.Lost.IsCorrupt(m.Group)
 	if pl == nil || !vacant || !reconfig.ShouldCreate(pl, s.Dir.Node, to, s.Lost.GoneUpTo(m.Group)) {
 		return
 	}
@@ -279,15 +279,15 @@ func (s *Supervisor) awaitsParent(child uint32, number int, id uint64) bool {
 }
 
 // ReceiveCorrupt handles a frame sent by Remover.BroadcastCorrupt.
-func (s *Supervisor) ReceiveDamaged(from ring.NodeID, b []byte) {
-	if len(b)%damagedBytes != 0 || len(b) > damagedBytes*len(s.Partitions.Partitions()) {
+func (s *Supervisor) ReceiveCorrupt(from ring.NodeID, b []byte) {
+	if len(b)%corruptEntryBytes != 0 || len(b) > corruptEntryBytes*len(s.Partitions.Partitions()) {
 		return
 	}
-	replicas := make(map[uint32]uint64, len(b)/damagedBytes)
-	for ; len(b) > 0; b = b[damagedBytes:] {
+	replicas := make(map[uint32]uint64, len(b)/corruptEntryBytes)
+	for ; len(b) > 0; b = b[corruptEntryBytes:] {
 		replicas[le.Uint32(b)] = le.Uint64(b[4:])
 	}
-	s.Peers.SetDamaged(from, replicas)
+	s.Peers.SetCorrupt(from, replicas)
 	s.Wake()
 }
 

@@ -41,8 +41,8 @@ type Copy struct {
 // Point is a position in a log, together with the history that led to it.
 type Point struct {
 	Term, Index uint64
-	Lineage     changelog.Lineage // set for a partition
-	Meta        *meta.State       // set for the meta group
+	Lineage     changelog.TimelineHistory // set for a partition
+	Meta        *meta.State               // set for the meta group
 }
 
 // diverge reports whether two points lie on different histories, so that neither is an ancestor of
@@ -57,7 +57,7 @@ func diverge(a, b Point) (differ, known bool) {
 	case a.Term > b.Term, a.Index == b.Index && a.Term != b.Term:
 		return true, true
 	case a.Meta != nil:
-		return b.Meta.Lacks(a.Meta)
+		return b.Meta.DivergesFrom(a.Meta)
 	}
 	timeline := b.Lineage.At(a.Index)
 	known = timeline != 0

@@ -19,7 +19,7 @@ func layoutOf(founding int, dirs []*Directory) (Layout, error) {
 	l := make(Layout, ring.MaxPartitionsFor(founding))
 	count := founding
 	var err error
-	note := func(d *Directory, into int, from meta.SplitFrom) {
+	record := func(d *Directory, into int, from meta.SplitFrom) {
 		if l[into] != nil && *l[into] != from {
 			err = fmt.Errorf("%s contradicts an earlier directory about the slots of partition %d: omit "+
 				"one of the two directories", d.Path, into)
@@ -30,7 +30,7 @@ func layoutOf(founding int, dirs []*Directory) (Layout, error) {
 		for _, c := range d.Partitions {
 			count = max(count, c.Partition+1)
 			for _, split := range c.Splits {
-				note(d, split.Into, meta.SplitFrom{Partition: c.Partition, At: split.At})
+				record(d, split.Into, meta.SplitFrom{Partition: c.Partition, At: split.At})
 				count = max(count, split.Into+1)
 			}
 		}
@@ -39,7 +39,7 @@ func layoutOf(founding int, dirs []*Directory) (Layout, error) {
 		}
 		for i, placement := range d.Meta.Committed.Meta.Placements {
 			if placement.From != nil {
-				note(d, i, *placement.From)
+				record(d, i, *placement.From)
 			}
 			if !placement.AwaitsSplit() {
 				count = max(count, i+1)

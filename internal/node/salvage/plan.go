@@ -85,13 +85,13 @@ func (p *Plan) copyOf(partition int) *Copy {
 
 // mayCommit reports whether a prepared transaction should be committed. That is the case if any
 // copy has already committed it, or if the chosen copy of every participant has prepared it.
-func (p *Plan) mayCommit(batch txn.ID, participants []int, copies []*Copy) bool {
-	hasCommitted := func(c *Copy) bool { return slices.Contains(slices.Collect(maps.Values(c.Shared)), batch) }
-	lacksIt := func(partition int) bool {
+func (p *Plan) mayCommit(id txn.ID, participants []int, copies []*Copy) bool {
+	hasCommitted := func(c *Copy) bool { return slices.Contains(slices.Collect(maps.Values(c.Shared)), id) }
+	notPrepared := func(partition int) bool {
 		c := p.copyOf(partition)
-		return c == nil || c.Pending != batch
+		return c == nil || c.Pending != id
 	}
-	return slices.ContainsFunc(copies, hasCommitted) || !slices.ContainsFunc(participants, lacksIt)
+	return slices.ContainsFunc(copies, hasCommitted) || !slices.ContainsFunc(participants, notPrepared)
 }
 
 // Torn returns, in ascending order, the partitions that are known to be missing their part of a
@@ -102,9 +102,9 @@ func (p *Plan) Torn() []int {
 		if c.Copy == nil {
 			continue
 		}
-		for partner, batch := range c.Shared {
+		for partner, id := range c.Shared {
 			other := p.copyOf(partner)
-			if other == nil || (other.Pending != batch && other.Shared[c.Partition].Compare(batch) < 0) {
+			if other == nil || (other.Pending != id && other.Shared[c.Partition].Compare(id) < 0) {
 				torn[partner] = true
 			}
 		}

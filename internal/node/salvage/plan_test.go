@@ -40,7 +40,7 @@ func onNodes(copies ...*Copy) (dirs []*Directory) {
 	return dirs
 }
 
-func TestChoose_TakesTheNewestValidLog(t *testing.T) {
+func TestChoose_SelectsNewestValidLog(t *testing.T) {
 	halted := replica(5, "113", "")
 	halted.Halted = true
 	for name, c := range map[string]struct {
@@ -70,7 +70,7 @@ func TestChoose_TakesTheNewestValidLog(t *testing.T) {
 	}
 }
 
-func TestChoose_EndsPendingBatchesAndNamesTornOnes(t *testing.T) {
+func TestChoose_ResolvesPreparedTransactionsAndReportsTorn(t *testing.T) {
 	batch := txn.ID{Epoch: 1, Counter: 2}
 	pending := Copy{Pending: batch, Participants: []int{0, 1}}
 	committed := Copy{Shared: map[int]txn.ID{1: batch}}

@@ -6,8 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-func TestStore_BackupIsNotOlderThanItsBeginning(t *testing.T) {
-	s := begunStore(t)
+func TestStore_BackupIncludesAllWritesBeforeItStarted(t *testing.T) {
+	s := startedStore(t)
 	p := s.Partitions.OfGroup(1)
 	wantBackupAt := func(index uint64) {
 		t.Helper()

@@ -20,7 +20,7 @@ import (
 type LostReplicas interface {
 	// IsCorrupt reports whether a group's replica is quarantined, in which case its files must not
 	// be modified.
-	IsDamaged(group uint32) bool
+	IsCorrupt(group uint32) bool
 	// Records returns the log records that document the removal of replicas. It omits the groups
 	// for which runs returns true, because those have a newer replica.
 	Records(runs func(group uint32) bool) []wal.Record
@@ -46,7 +46,7 @@ func (g *localGroups) list() (groups []uint32) {
 		groups = append(groups, 0)
 	}
 	for _, p := range g.store.Partitions.Present() {
-		if group := partition.GroupID(p.Number); g.cluster == nil || !g.cluster.Lost.IsDamaged(group) {
+		if group := partition.GroupID(p.Number); g.cluster == nil || !g.cluster.Lost.IsCorrupt(group) {
 			groups = append(groups, group)
 		}
 	}

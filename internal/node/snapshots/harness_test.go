@@ -75,7 +75,7 @@ func newStore(t *testing.T) (*Store, StoreOptions, *wal.Log) {
 }
 
 // startedStore returns a new Store on which Begin has already been called.
-func begunStore(t *testing.T) *Store {
+func startedStore(t *testing.T) *Store {
 	s, _, log := newStore(t)
 	s.Begin(log, nil, 0)
 	return s

@@ -87,18 +87,18 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	}
 	p := r.store.Partitions.OfGroup(group)
 	r.Splitter.StopCopy(p.Number)
-	lacks := false
+	missing := false
 	reserved := false
-	if !r.Loop.DoAndWait(func() { lacks = r.Splitter.Misses(group, id) }) || !lacks {
+	if !r.Loop.DoAndWait(func() { missing = r.Splitter.Misses(group, id) }) || !missing {
 		return r.unwantedError(group, id)
 	}
-	if !r.hasRoomForOffer(p, size) {
-		return memory.ErrNoRoom
+	if !r.offerFits(p, size) {
+		return memory.ErrDoesNotFit
 	}
 	var first snapshot.Meta
 	_, err := r.save(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
-		if !r.hasRoomForOffer(p, r.store.storedPayload(info)) {
-			return memory.ErrNoRoom
+		if !r.offerFits(p, r.store.storedPayload(info)) {
+			return memory.ErrDoesNotFit
 		}
 		if g, err := groupOf(info.Meta); err == nil && g.Configuration().ReplicaOn(r.store.Dir.Node) == id {
 			reserved = r.reserve(group, id)
@@ -130,7 +130,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 // offerFits reports whether the container has enough memory for the given number of additional
 // bytes, and logs a warning if not. It ignores the node's memory limit, because accepting the offer
 // may be the partition's only way to regain a majority.
-func (r *Receiver) hasRoomForOffer(p *partition.Partition, bytes int64) bool {
+func (r *Receiver) offerFits(p *partition.Partition, bytes int64) bool {
 	budget := r.store.Memory.Budget()
 	if budget.Used()+bytes <= budget.Size() {
 		return true
@@ -143,12 +143,12 @@ func (r *Receiver) hasRoomForOffer(p *partition.Partition, bytes int64) bool {
 // reserve claims the replica for an offered snapshot, so that it is not also created by the split
 // or by a message from a leader. It returns false if one of those has already created it.
 func (r *Receiver) reserve(group uint32, id uint64) bool {
-	lacks := false
+	missing := false
 	return r.Loop.DoAndWait(func() {
-		if lacks = r.Splitter.Misses(group, id); lacks {
+		if missing = r.Splitter.Misses(group, id); missing {
 			p := r.store.Partitions.OfGroup(group)
 			p.Open()
 			p.SetMode(partition.ModeForming)
 		}
-	}) && lacks
+	}) && missing
 }

@@ -116,7 +116,7 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 			return err
 		}
 		conf = g.Configuration()
-		lineage := g.Lineage().Append(nil)
+		lineage := g.Timelines().Append(nil)
 		r.Loop.Do(func() { r.Loop.Host().CheckSnapshot(h.Group, h.Term, info.Index, info.Term, lineage) })
 		if reserved, err = r.reserveMemory(ctx, info); err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrCanceled is the result of a round that was aborted by Scheduler.Cancel.
-var ErrCancelled = errors.New("the snapshot was canceled")
+var ErrCanceled = errors.New("the snapshot was canceled")
 
 // SchedulerOptions configure a Scheduler.
 type SchedulerOptions struct {
@@ -140,7 +140,7 @@ func (s *Scheduler) Cancel() bool {
 	if s.cancelRound != nil {
 		s.cancelRound()
 	}
-	s.failQueued(ErrCancelled)
+	s.failQueued(ErrCanceled)
 	select {
 	case <-s.store.roundWanted:
 	default:
@@ -231,7 +231,7 @@ func (s *Scheduler) round(ctx context.Context) (err error) {
 	case ctx.Err() != nil:
 		err = nodeapi.ErrClosed
 	case roundCtx.Err() != nil:
-		err = ErrCancelled
+		err = ErrCanceled
 	default:
 		s.store.Logger.Error("snapshot failed; no data is lost because the log is retained", "err", err)
 	}
@@ -278,7 +278,7 @@ func (s *Scheduler) finish(began time.Time, bytes int64, err error) {
 		s.unchangedAt = began
 		s.roundTook = st.LastOK.Sub(began)
 		st.LastDurationSeconds = max(s.roundTook, 0).Seconds()
-	case !errors.Is(err, nodeapi.ErrClosed) && err != ErrCancelled:
+	case !errors.Is(err, nodeapi.ErrClosed) && err != ErrCanceled:
 		st.Failed++
 		st.LastError = err.Error()
 	}

@@ -24,7 +24,7 @@ func run(t *testing.T, files *Store) *Scheduler {
 }
 
 func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
-	files := begunStore(t)
+	files := startedStore(t)
 	s := run(t, files)
 	first := files.log.FirstSegment()
 	for range 100 {
@@ -50,7 +50,7 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 }
 
 func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
-	files := begunStore(t)
+	files := startedStore(t)
 	s := run(t, files)
 	onDisk := func() (found bool) {
 		for _, dir := range []string{files.path, files.Dir.LogDir()} {
@@ -81,10 +81,10 @@ func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 }
 
 func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
-	s := NewScheduler(begunStore(t), SchedulerOptions{})
+	s := NewScheduler(startedStore(t), SchedulerOptions{})
 	wait, err := s.request(forNobody)
 	check(t, err)
-	if !s.Status().Erasing || !s.Cancel() || wait(t.Context()) != ErrCancelled || !s.Status().EraseFailed || s.Cancel() {
+	if !s.Status().Erasing || !s.Cancel() || wait(t.Context()) != ErrCanceled || !s.Status().EraseFailed || s.Cancel() {
 		t.Errorf("after Cancel: Status() = %+v, want the queued erase to have failed with ErrCancelled", s.Status())
 	}
 	wait, err = s.Start()
@@ -95,8 +95,8 @@ func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 	}
 }
 
-func TestLocalGroups_DoNotWaitForALoopThatHasEnded(t *testing.T) {
-	files := begunStore(t)
+func TestLocalGroups_DoNotWaitForAStoppedLoop(t *testing.T) {
+	files := startedStore(t)
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	stop := make(chan struct{})
 	close(stop)

@@ -32,9 +32,9 @@ type knownSplits struct{ Splitter }
 // A snapshot goes from one store to another through a fake transport. The receiver must reject it
 // while the cluster IDs differ. Once they match, the snapshot must replace the receiver's existing
 // keys.
-func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
-	from := begunStore(t)
-	to := begunStore(t)
+func TestSender_SnapshotReplacesReceiversTable(t *testing.T) {
+	from := startedStore(t)
+	to := startedStore(t)
 	wire := new(fakeTransport)
 	put(t, from.Partitions, "a", "1")
 	put(t, from.Partitions, "b", "2")
@@ -67,7 +67,7 @@ func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
 	}
 }
 
-func TestReceiver_RefusesAHeaderOfAnotherSize(t *testing.T) {
+func TestReceiver_RejectsHeaderOfWrongSize(t *testing.T) {
 	for _, size := range []int{0, 27, 29} {
 		if err := new(Receiver).Receive(t.Context(), ring.NodeID{}, make([]byte, size), 0, nil); err == nil {
 			t.Errorf("Receive accepted a %d-byte header, want an error", size)

@@ -68,7 +68,7 @@ type groupState struct {
 	newest atomic.Uint64
 	// outOfMemory is set if the last snapshot was canceled for lack of memory. The next snapshot is
 	// then written at full speed. It is guarded by writing.
-	lackedMemory bool
+	outOfMemory bool
 }
 
 // NewStore returns a Store that is not aware of any snapshots yet. It does not access the disk.
@@ -153,7 +153,7 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 	}
 	s.freeSpaceFor(p)
 	o := s.forView()
-	if clientsWait || state.lackedMemory {
+	if clientsWait || state.outOfMemory {
 		o.Pacer = nil
 		o.DutyCycle = nil
 	}
@@ -167,7 +167,7 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		return s.log.Sync(ctx)
 	}
 	info, err := snapshot.Write(ctx, s.FS, s.path, m, view, o)
-	state.lackedMemory = errors.Is(err, snapshot.ErrNoMemory)
+	state.outOfMemory = errors.Is(err, snapshot.ErrNoMemory)
 	if err != nil {
 		return 0, err
 	}
@@ -253,11 +253,11 @@ func (s *Store) Drop(p *partition.Partition) error {
 
 	s.truncating.Lock()
 	defer s.truncating.Unlock()
-	damaged, err := snapshot.Bad(s.FS, s.path, group)
+	corrupt, err := snapshot.Bad(s.FS, s.path, group)
 	if err != nil {
 		return err
 	}
-	if err := s.Dir.KeepDamaged(damaged...); err != nil {
+	if err := s.Dir.KeepDamaged(corrupt...); err != nil {
 		return err
 	}
 	_ = s.prune(group, 0) // snapshot.Drop deletes any files that the change log did not take over

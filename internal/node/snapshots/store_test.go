@@ -7,7 +7,7 @@ import (
 )
 
 func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
-	s := begunStore(t)
+	s := startedStore(t)
 	for range 3 {
 		put(t, s.Partitions, "key", "value")
 		for _, changed := range []bool{true, false} {
@@ -22,8 +22,8 @@ func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
 	}
 }
 
-func TestStore_DropLeavesNothingOfAReplica(t *testing.T) {
-	s := begunStore(t)
+func TestStore_DropRemovesAllReplicaState(t *testing.T) {
+	s := startedStore(t)
 	p := s.Partitions.OfGroup(1)
 	put(t, s.Partitions, "key", "value")
 	_, err := s.Write(t.Context(), p)

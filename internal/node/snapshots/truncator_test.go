@@ -113,7 +113,7 @@ func TestTruncator_DeletesNothingAfterAFailure(t *testing.T) {
 	}
 }
 
-func TestTruncator_NothingIsWrittenForALogThatCannotBecomeShorter(t *testing.T) {
+func TestTruncator_WritesNothingIfLogCannotBeTruncated(t *testing.T) {
 	w := &fakeNode{infos: snapshotInfos(1, 20, 2)}
 	if err := w.truncator().truncate(t.Context(), 2); err != nil || slices.Contains(w.events, "record") {
 		t.Errorf("truncate did %q, error %v; want no record and no error", w.events, err)
@@ -136,7 +136,7 @@ func TestTruncator_RoundWritesThenTruncatesThenUnblocksIdleGroups(t *testing.T) 
 	}
 }
 
-func TestTruncator_IdleGroupsAreLeftAloneWhileABusyOnePinsTheLogToo(t *testing.T) {
+func TestTruncator_SkipsIdleGroupsWhileABusyGroupPinsTheLog(t *testing.T) {
 	w := &fakeNode{idleGroups: map[uint32]bool{2: true}, blocking: [][]uint32{{1, 2}}}
 	if _, err := w.truncator().round(t.Context(), noProgress); err != nil || slices.Contains(w.events, "move 2") {
 		t.Errorf("round: error %v, events %q; want no error and no \"move 2\"", err, w.events)

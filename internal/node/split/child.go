@@ -13,7 +13,7 @@ import (
 
 // appliedSplit is a split whose entry this node has applied. It goes through phases 3 to 5 (see the
 // package documentation).
-type applied struct {
+type appliedSplit struct {
 	*fork.Fork
 	parent, child *partition.Partition
 	hard          raftgroup.HardState // initial Raft state of the child's replica
@@ -25,7 +25,7 @@ type applied struct {
 func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 	// The child's replica inherits the ID of the parent's replica on this node.
 	id := f.Group.Configuration().ReplicaOn(s.Network.Self())
-	a := &applied{f, parent, s.all[f.Into], raftgroup.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}}
+	a := &appliedSplit{f, parent, s.all[f.Into], raftgroup.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}}
 	a.child.Open()
 	var reserved int64
 	var vote *raftgroup.Message
@@ -39,7 +39,7 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 	// The child may start without a snapshot only if the parent's log stays intact. A snapshot of
 	// the parent that is about to be installed would replace that log.
 	case creates && f.Filled && parent.ReceivedUpTo() < f.First.Index:
-		s.startAtOnce(a, vote)
+		s.startNow(a, vote)
 	case creates:
 		a.child.SetMode(partition.ModeForming)
 		late = true
@@ -66,8 +66,8 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 //
 // divideTable must not wait for other nodes, because incoming entries and snapshots may be waiting
 // for the memory that it frees.
-func (s *Splitter) divideTable(a *applied, late bool) bool {
-	defer s.Partitions.Limiter.Intake.BeginSplit()()
+func (s *Splitter) divideTable(a *appliedSplit, late bool) bool {
+	defer s.Partitions.Limiter.Follower.BeginSplit()()
 	ok := !late || a.Filled || s.fill(a)
 	a.View.Close()
 	if !ok {
@@ -89,7 +89,7 @@ func (s *Splitter) divideTable(a *applied, late bool) bool {
 // startNow starts the replica of a child whose table is already filled, without waiting for its
 // first snapshot. If vote is not nil, it is a vote request that arrived early, and is delivered to
 // the new replica. startNow must be called on the loop.
-func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
+func (s *Splitter) startNow(a *appliedSplit, vote *raftgroup.Message) {
 	a.child.SetFork(a.Fork)
 	a.parent.Splits.CountMoved(a.Fork, a.child.Table)
 	a.parent.Table.AnnounceSplit(a.child.Number)
@@ -110,7 +110,7 @@ func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
 
 // fill moves the keys to a child that has no early copy. It returns false if the node is shutting
 // down.
-func (s *Splitter) fill(a *applied) bool {
+func (s *Splitter) fill(a *appliedSplit) bool {
 	// Free whatever is left of an early copy that did not finish in time.
 	a.child.Table.FreeGarbage()
 	err := a.Fill(a.child.Table, s.Context.Err)
@@ -121,7 +121,7 @@ func (s *Splitter) fill(a *applied) bool {
 }
 
 // startLate writes a snapshot of a child whose table is filled, and then starts its replica.
-func (s *Splitter) startLate(a *applied) {
+func (s *Splitter) startLate(a *appliedSplit) {
 	if s.save(a.child) {
 		s.Loop.Do(func() { s.startRaft(a.child, raftgroup.RaftConfig{Hard: a.hard, Campaign: a.parent.Leads()}) })
 	}
@@ -192,7 +192,7 @@ func (s *Splitter) save(p *partition.Partition) bool {
 //
 // Any committed entry after the split's index is sufficient evidence. That includes an entry that
 // removes this node's replica.
-func (s *Splitter) awaitMajority(a *applied) bool {
+func (s *Splitter) awaitMajority(a *appliedSplit) bool {
 	for a.child.Raft().Applied() <= a.First.Index && a.child.Mode() != partition.ModeAbsent {
 		if !timeutil.Sleep(s.Context, shortPause) {
 			return false
@@ -203,7 +203,7 @@ func (s *Splitter) awaitMajority(a *applied) bool {
 
 // dropMoved deletes the moved keys from the parent's table. It returns an error only if the node is
 // shutting down.
-func (s *Splitter) dropMoved(a *applied) error {
+func (s *Splitter) dropMoved(a *appliedSplit) error {
 	if s.BeforeDrop != nil {
 		s.BeforeDrop(s.Context)
 	}
@@ -224,6 +224,6 @@ func (s *Splitter) dropMoved(a *applied) error {
 		if s.Partitions.Memory.Budget().Level() >= footprint.Short {
 			return s.Context.Err()
 		}
-		return duty.Rest(s.Context)
+		return duty.Throttle(s.Context)
 	})
 }

@@ -35,7 +35,7 @@ type earlyCopy struct {
 	done     chan struct{} // closed when the goroutine exits; nil if it never started
 	ready    atomic.Bool   // this node can apply the split without delay
 	allReady atomic.Bool   // all reachable replicas are ready too
-	asking   sync.Once     // starts awaitPeers
+	pollOnce sync.Once     // starts awaitPeers
 
 	// The remaining fields are accessed only on the loop.
 	ownsChild     bool               // this copy has put the child in ModeForming
@@ -189,7 +189,7 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 		// cannot take up most of the partition's time.
 		rest := max(2*time.Since(began), shortPause)
 		if err == nil && !c.ready.Swap(true) {
-			c.asking.Do(func() { s.Group.Go(func() { s.awaitPeers(ctx, c) }) })
+			c.pollOnce.Do(func() { s.Group.Go(func() { s.awaitPeers(ctx, c) }) })
 		}
 		timeutil.Sleep(ctx, rest) // the next step notices if ctx was canceled
 	}
@@ -252,7 +252,7 @@ func (s copySteps) do(work func()) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.duty.Rest(s.ctx)
+	return s.duty.Throttle(s.ctx)
 }
 
 // copyChanged copies changed keys, but only as many as are pending when it is called. This bound

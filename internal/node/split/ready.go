@@ -54,7 +54,7 @@ func (s *Splitter) handleReady(_ context.Context, body []byte) ([]byte, error) {
 			ready = !pl.AwaitsSplit() || !s.mayCopy(s.all[pl.From.Partition], int(child))
 		}
 	})
-	if ready || s.Partitions.Limiter.Intake.Outdated() {
+	if ready || s.Partitions.Limiter.Follower.Outdated() {
 		return []byte{1}, nil
 	}
 	return []byte{0}, nil

@@ -60,7 +60,7 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	var huge int64 // the part of need that is in huge collections
 	var measuredAt time.Time
 	budget := s.Partitions.Limiter.Usage.Budget()
-	mayExceedLimit := func() bool { return need <= budget.Room() && (s.blocksRepair(c) || s.fits(need-huge)) }
+	mayExceedLimit := func() bool { return need <= budget.Available() && (s.blocksRepair(c) || s.fits(need-huge)) }
 	for warned := false; !s.fits(need) && !mayExceedLimit(); {
 		if time.Since(measuredAt) >= measureEvery {
 			need, huge = c.measure(ctx)
@@ -136,7 +136,7 @@ func (c *earlyCopy) measure(ctx context.Context) (need, huge int64) {
 		}
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
-	for cursor := table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Rest(ctx) == nil; {
+	for cursor := table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Throttle(ctx) == nil; {
 		cursor = table.Scan(cursor, fork.ScanBatch, add)
 	}
 	scale := float64(table.Stats().Data) / float64(max(all, 1)) // accounts for allocator rounding

@@ -105,7 +105,7 @@ func (f *fixture) Save(_ context.Context, p *partition.Partition) (saved bool, e
 type supervisor struct{ f *fixture }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}
-func (supervisor) Refusal(uint32) error            { return raftgroup.ErrNotLeader }
+func (supervisor) RoutingError(uint32) error       { return raftgroup.ErrNotLeader }
 func (supervisor) Maintain()                       {}
 
 func (s supervisor) Changed(group uint32) {
@@ -151,7 +151,7 @@ func (f *fixture) expectDivided(bytes int) {
 	}
 }
 
-func TestSplitter_ChildInheritsTheWritesDuringTheCopyAndTakesTheLaterOnes(t *testing.T) {
+func TestSplitter_ChildSeesWritesDuringAndAfterTheCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		f.step()
@@ -208,7 +208,7 @@ func TestSplitter_ParentKeepsItsLogUntilTheChildIsSaved(t *testing.T) {
 	})
 }
 
-func TestSplitter_WaitsForTheMemoryForItsCopy(t *testing.T) {
+func TestSplitter_WaitsForMemoryBeforeCopying(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		usage := f.set.Limiter.Usage
@@ -233,7 +233,7 @@ func TestSplitter_WaitsForTheMemoryForItsCopy(t *testing.T) {
 
 // Until both partitions have new snapshots, a restart would load the moved keys twice. The memory
 // for the copy must therefore stay reserved, even though the split is otherwise finished.
-func TestSplitter_InAContainerKeepsMemoryReservedUntilARestartWouldLoadEachKeyOnce(t *testing.T) {
+func TestSplitter_KeepsMemoryReservedUntilBothPartitionsAreSaved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixtureWithin(t, footprint.NewBudget(256<<20, footprint.HostProcess{}))
 		f.diskFull.Store(true)
@@ -278,7 +278,7 @@ func TestSplitter_EntriesWaitForTheMemoryOfMovedKeys(t *testing.T) {
 		mayDrop := make(chan struct{})
 		f.BeforeDrop = func(context.Context) { <-mayDrop }
 		expect := func(when string, want error) {
-			intake := f.set.Limiter.Intake
+			intake := f.set.Limiter.Follower
 			committed, uncommitted := intake.AdmitCommitted(1), intake.AdmitUncommitted(false)
 			if !errors.Is(committed, want) || !errors.Is(uncommitted, want) {
 				t.Errorf("%s: AdmitCommitted() = %v, AdmitUncommitted() = %v; want %v",

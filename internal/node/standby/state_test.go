@@ -13,7 +13,7 @@ func standbyState() *State {
 	return s
 }
 
-func TestState_AdmitsOnlyTheWritesThatFitTheRole(t *testing.T) {
+func TestState_AdmitsOnlyWritesAllowedByRole(t *testing.T) {
 	s := standbyState()
 	if !errors.Is(s.Admit(false), ErrReadOnly) || s.Admit(true) != nil {
 		t.Errorf("standby: Admit(false) = %v, Admit(true) = %v; want ErrReadOnly and nil",

@@ -56,7 +56,7 @@ type Cluster struct {
 
 	// notReady is the reason why AwaitReplicas is still waiting. It is nil before the first result,
 	// and points to an empty string once the wait is over.
-	lacks atomic.Pointer[string]
+	notReady atomic.Pointer[string]
 }
 
 // Archive is the component that uploads the change log to the archive.
@@ -73,7 +73,7 @@ func (c *Collector) Stats() stats.Facts {
 	f := stats.Facts{
 		Node: c.Identity,
 		Memory: stats.Memory{
-			UsedBytes: limiter.Usage.Data(), LimitBytes: limiter.Usage.Limit(), RefusedWrites: limiter.Refused.Load(),
+			UsedBytes: limiter.Usage.Data(), LimitBytes: limiter.Usage.Limit(), RejectedWrites: limiter.Rejected.Load(),
 			AllocatedBytes: limiter.Usage.Used(), TableBytes: limiter.Usage.Resident(),
 			IndexBytes: limiter.Usage.IndexBytes(), Decompressions: limiter.Usage.Decompressions(),
 		},
@@ -95,13 +95,13 @@ func (c *Collector) Stats() stats.Facts {
 	if !c.Partitions.Ready() {
 		return f // recovery is still using the tables and the log
 	}
-	f.RefusesWrites = c.refusesWrites()
+	f.RejectsWrites = c.writeRejections()
 	c.addPartitions(node, &f.Memory)
 	f.ChangeLog = c.ChangeLog.Stats()
 	node.Unusable = unusable(f.ChangeLog, c.archive(), replay)
 	if c.Log != nil {
 		f.Log = c.Log.Stats()
-		f.Log.RefusedNoSpace += c.Partitions.Writer.RefusedNoSpace.Load()
+		f.Log.RejectedNoSpace += c.Partitions.Writer.RejectedNoSpace.Load()
 	}
 	return f
 }
@@ -161,10 +161,10 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	ends, _ := k.Gossip.BrokenLinks()
 	s.BrokenLinks = len(ends)
 	s.Raft.LogMemoryBytes = k.Loop.LogBytes()
-	s.Raft.Busy = c.Partitions.Writer.RefusedBusy.Load()
+	s.Raft.Busy = c.Partitions.Writer.RejectedBusy.Load()
 	k.Sender.AddStats(&s.Snapshots)
 	k.Receiver.AddStats(&s.Snapshots)
-	s.Snapshots.Damaged = len(k.Lost.DamagedGroups())
+	s.Snapshots.Corrupt = len(k.Lost.CorruptGroups())
 	s.Snapshots.Halted = len(k.Dir.Halted())
 	s.Snapshots.Dropped = k.Lost.Dropped.Load()
 	s.Snapshots.Replaced = k.Lost.Replaced.Load()

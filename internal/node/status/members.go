@@ -54,7 +54,7 @@ func (c *Collector) MemberNames() (self string, others map[string]string) {
 // addMembers adds the cluster's members to s, and counts the partitions that are missing a leader
 // or replicas. The leaders are taken from t, the topology that this node reports to its clients.
 func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
-	shares := sharesOf(o.view)
+	shares := assignmentsOf(o.view)
 	up := map[ring.NodeID]bool{}
 	for _, m := range o.view.Members {
 		self := m.ID == o.leaders.Self()

@@ -139,12 +139,12 @@ func verificationOf(pl *meta.Placement) wire.Verification {
 
 // nodes returns the status of each member, sorted by name.
 func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
-	shares := sharesOf(o.view)
+	assigned := assignmentsOf(o.view)
 	for _, m := range o.view.Members {
-		r, answers := all[m.ID]
+		r, responded := all[m.ID]
 		node := r.Node
-		if !answers {
-			node.Replicas = shares.replicas[m.ID]
+		if !responded {
+			node.Replicas = assigned.replicas[m.ID]
 			for _, other := range all {
 				if percent, ok := other.Starters[m.ID.String()]; ok {
 					node.Loading = []wire.LoadStatus{{Partition: wire.LoadingAtStart, Percent: percent}}
@@ -152,9 +152,9 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 			}
 		}
 		node.Name = o.view.NameOf(&m)
-		o.describeMember(&node, &m, answers)
-		node.Meta = shares.metaRoles[m.ID]
-		node.Target = shares.targets[m.ID]
+		o.describeMember(&node, &m, responded)
+		node.Meta = assigned.metaRoles[m.ID]
+		node.Target = assigned.targets[m.ID]
 		nodes = append(nodes, node)
 	}
 	slices.SortFunc(nodes, func(a, b wire.NodeStatus) int { return cmp.Compare(a.Name, b.Name) })
@@ -162,13 +162,13 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 }
 
 // assignments summarizes which replicas the meta group has placed on each node.
-type shares struct {
+type assignments struct {
 	metaRoles         map[ring.NodeID]string
 	replicas, targets map[ring.NodeID]int // current and desired number of replicas per node
 }
 
-func sharesOf(view *meta.State) shares {
-	s := shares{map[ring.NodeID]string{}, map[ring.NodeID]int{}, map[ring.NodeID]int{}}
+func assignmentsOf(view *meta.State) assignments {
+	s := assignments{map[ring.NodeID]string{}, map[ring.NodeID]int{}, map[ring.NodeID]int{}}
 	for _, r := range view.Meta.Actual {
 		s.metaRoles[r.Node] = r.Role.String()
 	}
@@ -186,7 +186,7 @@ func sharesOf(view *meta.State) shares {
 // describeMember fills in the fields of s that come from the meta group's state. A node that did
 // not respond is shown as down even if the cluster has not marked it as down yet. Otherwise
 // `cluster status --wait` could report a healthy cluster too early.
-func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, answers bool) {
+func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, responded bool) {
 	s.ID = m.ID.String()
 	s.Addr = m.Addr
 	s.PeerAddr = m.PeerAddr
@@ -205,7 +205,7 @@ func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, answers boo
 	default:
 		s.LastSeenMsAgo = max(1, o.peers.NowMs()-heard)
 	}
-	s.State = memberState(m, s.Replicas, answers)
+	s.State = memberState(m, s.Replicas, responded)
 	if s.State == wire.NodeDown {
 		// The node had already been silent for some time when it was marked as down.
 		s.Since = max(m.DownSinceMs-peers.SilentMs, 1)
@@ -216,11 +216,11 @@ func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, answers boo
 }
 
 // memberState returns a member's state as it is displayed to users.
-func memberState(m *meta.Member, replicas int, answers bool) string {
+func memberState(m *meta.Member, replicas int, responded bool) string {
 	switch {
 	case m.State == meta.Removed:
 		return wire.NodeRemoved
-	case !m.Up() || !answers:
+	case !m.Up() || !responded:
 		return wire.NodeDown
 	case m.State != meta.Active:
 		return wire.NodeDraining

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestMove_ProgressIsWhatItsLeaderHasSent(t *testing.T) {
+func TestMove_ProgressReflectsDataSentByLeader(t *testing.T) {
 	to := ring.NodeID{4}
 	other := ring.NodeID{5}
 	part := wire.PartitionStatus{Number: 7, Bytes: 10_000_000, Commit: 1000, Replicas: []wire.ReplicaStatus{{Node: to.String()}}}

@@ -56,19 +56,19 @@ func (c *Collector) AwaitReplicas(ctx context.Context) {
 			// Right after startup, other nodes may appear to be down only because they have not
 			// connected yet.
 			justStarted := time.Since(started).Milliseconds() < peers.SilentMs
-			tooEarly := justStarted && status.Judge(st).Verdict != status.Healthy
+			tooEarly := justStarted && status.Evaluate(st).Verdict != status.Healthy
 			if why == "" && !tooEarly && ctx.Err() == nil {
 				break
 			}
 			if why != "" {
-				k.lacks.Store(&why)
+				k.notReady.Store(&why)
 			}
 		}
 		if !timeutil.Sleep(ctx, readyPause*time.Duration(len(k.Meta.View().Members))) {
 			return
 		}
 	}
-	k.lacks.Store(new(""))
+	k.notReady.Store(new(""))
 	if joined {
 		_ = k.Dir.Store(datadir.JoiningFile, false)
 	}
@@ -82,7 +82,7 @@ func (c *Collector) Starting() bool {
 	if !c.Partitions.Clustered() {
 		return false
 	}
-	why := c.Cluster.lacks.Load()
+	why := c.Cluster.notReady.Load()
 	return why == nil || *why != ""
 }
 
@@ -116,7 +116,7 @@ func (c *Collector) WhyNotReady() string {
 			return fmt.Sprintf("this node is loading a snapshot of partition %d: %.0f %%", l.Partition, l.Percent)
 		}
 	}
-	if why := k.lacks.Load(); why != nil {
+	if why := k.notReady.Load(); why != nil {
 		return *why
 	}
 	if view := k.Meta.View(); len(view.Members) == 1 && view.Forming() == 0 {
@@ -135,7 +135,7 @@ func (c *Collector) Detached() string {
 	if !c.Partitions.Ready() || c.Log == nil {
 		return ""
 	}
-	if blocked := c.Log.BlockedFor(); blocked > nodeapi.CutOffAfter {
+	if blocked := c.Log.BlockedFor(); blocked > nodeapi.IsolatedAfter {
 		return fmt.Sprintf("this node's disk has not responded for %v", blocked.Round(time.Second))
 	}
 	if c.Cluster == nil {
@@ -147,10 +147,10 @@ func (c *Collector) Detached() string {
 // SinceLastProbe returns how long ago the node was last known to be working, meaning that it
 // reached a working leader and its disk responded. It returns 0 while the node is loading its data,
 // or if the node cannot have peers.
-func (c *Collector) ProofAge() time.Duration {
+func (c *Collector) SinceLastProbe() time.Duration {
 	if c.Cluster == nil || !c.Partitions.Ready() {
 		return 0
 	}
-	age, _ := c.Cluster.Gossip.ProofAge()
+	age, _ := c.Cluster.Gossip.SinceLastProbe()
 	return max(age, c.Log.BlockedFor())
 }

@@ -30,7 +30,7 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 		return nil
 	}
 	since, lacking := changelog.Reach(partitions, spans, stalls)
-	s := &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
+	s := &wire.ChangeLogStatus{SinceMs: since, WithoutBase: lacking}
 	for _, h := range holds {
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
 		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
@@ -54,9 +54,9 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 	}
 	led := map[int]bool{}
 	for _, m := range view.Members {
-		r, answers := all[m.ID]
+		r, responded := all[m.ID]
 		switch {
-		case !answers:
+		case !responded:
 			continue
 		case r.Archive == nil:
 			s.Error = fmt.Sprintf("node %s is not uploading: it has not received the archive setting yet",
@@ -80,16 +80,16 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 // unusable returns the value for stats.Node.Unusable, which maps each recovery feature in use to 1
 // if it is unusable and to 0 otherwise. An argument is nil if the node does not use that feature.
 func unusable(log *stats.ChangeLog, archive *wire.ArchiveStatus, standby *wire.StandbyStatus) map[string]int64 {
-	means := map[string]int64{}
+	features := map[string]int64{}
 	value := map[bool]int64{true: 1}
 	if log != nil {
-		means["undo"] = value[log.WithoutBaseSnapshot > 0]
+		features["undo"] = value[log.WithoutBaseSnapshot > 0]
 	}
 	if archive != nil {
-		means["archive"] = value[archive.Problem != ""]
+		features["archive"] = value[archive.Problem != ""]
 	}
 	if standby != nil {
-		means["standby"] = value[standby.Problem != ""]
+		features["standby"] = value[standby.Problem != ""]
 	}
-	return means
+	return features
 }

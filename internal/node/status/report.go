@@ -36,7 +36,7 @@ type Report struct {
 func (c *Collector) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	k := c.Cluster
 	o := observer{k.Meta.View(), k.Leaders, k.Peers}
-	s := o.merge(peers.AskAll(ctx, k.Network, peers.CallStatus, c.Report()))
+	s := o.merge(peers.QueryAll(ctx, k.Network, peers.CallStatus, c.Report()))
 	s.ClusterID = c.Identity.ClusterID
 	s.Standby = c.Partitions.Standby.Status(c.Partitions.Now())
 	return s
@@ -76,20 +76,20 @@ func (c *Collector) Report() Report {
 	if indexes := c.Indexes.Load(); indexes != nil {
 		node.Indexes = (*indexes)()
 	}
-	node.RefusesWrites = c.refusesWrites()
+	node.RejectsWrites = c.writeRejections()
 	node.OutOfMemory = k.Own.HasFlag(peers.OutOfMemory)
 	node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
 	ends, _ := k.Gossip.BrokenLinks()
 	for _, id := range ends {
 		node.Unreachable = append(node.Unreachable, id.String())
 	}
-	for _, group := range k.Lost.DamagedGroups() {
-		node.Damaged = append(node.Damaged, int(group)-1)
+	for _, group := range k.Lost.CorruptGroups() {
+		node.Corrupt = append(node.Corrupt, int(group)-1)
 	}
 	for _, group := range k.Dir.Halted() {
 		node.Halted = append(node.Halted, int(group)-1)
 	}
-	node.SetBack = k.Network.Starts.SetBack()
+	node.RolledBack = k.Network.Starts.SetBack()
 	all := c.Partitions.Present()
 	sizes := make([]wire.PartitionStatus, len(all))
 	// Read the sizes outside the Raft loop, because a long-running entry may be holding a lock
@@ -121,7 +121,7 @@ func (k *Cluster) addReplica(r *Report, p *partition.Partition, s wire.Partition
 	if mode == partition.ModeRaft {
 		st, ok := k.Loop.Host().Status(partition.GroupID(p.Number))
 		r.Node.AppliedLag += st.Commit - min(st.Applied, st.Commit)
-		addDoubt(&r.Node, p.Number, &st)
+		addRecovering(&r.Node, p.Number, &st)
 		if !ok || !st.Leads {
 			return
 		}
@@ -140,11 +140,11 @@ func (k *Cluster) addReplica(r *Report, p *partition.Partition, s wire.Partition
 
 // addRecovering records whether a replica is still recovering from a power failure and, if it has
 // no leader, which voters it is waiting for.
-func addDoubt(node *wire.NodeStatus, number int, st *raftgroup.Status) {
-	if !st.InDoubt {
+func addRecovering(node *wire.NodeStatus, number int, st *raftgroup.Status) {
+	if !st.Recovering {
 		return
 	}
-	node.InDoubt = append(node.InDoubt, number)
+	node.Recovering = append(node.Recovering, number)
 	if st.Leader != 0 {
 		return
 	}

@@ -69,7 +69,7 @@ func TestMerge_DescribesSilentNodesFromTheMetaState(t *testing.T) {
 	}
 }
 
-func TestMerge_ArchiveIsCompleteOnlyIfThatOfEveryLeaderIs(t *testing.T) {
+func TestMerge_ArchiveIsCompleteOnlyIfAllLeadersReportComplete(t *testing.T) {
 	o := threeNodes()
 	o.view.Settings = []meta.Setting{{Key: metagroup.SettingArchive, Value: "/archive"}}
 	a := leading(self, 1, 0)
@@ -85,7 +85,7 @@ func TestMerge_ArchiveIsCompleteOnlyIfThatOfEveryLeaderIs(t *testing.T) {
 	}
 }
 
-func TestAddMembers_CountsPartitionsThatLackReplicasOrALeader(t *testing.T) {
+func TestAddMembers_CountsDegradedAndLeaderlessPartitions(t *testing.T) {
 	o := threeNodes()
 	var topology wire.Topology
 	topology.Partitions = slices.Grow(topology.Partitions, 1)[:1] // the first node leads partition 0
@@ -102,7 +102,7 @@ func TestAddMembers_CountsPartitionsThatLackReplicasOrALeader(t *testing.T) {
 	}
 }
 
-func TestDescribeGroup_ReportsHowEachReplicaGetsTheLog(t *testing.T) {
+func TestDescribeGroup_ReportsReplicationStateOfEachReplica(t *testing.T) {
 	st := &raftgroup.Status{Replica: 1, Last: 9, Conf: raftgroup.Among(
 		raftgroup.Replica{ID: 1, Node: self, Role: raftgroup.Voter},
 		raftgroup.Replica{ID: 2, Node: second, Role: raftgroup.Voter},
@@ -119,7 +119,7 @@ func TestDescribeGroup_ReportsHowEachReplicaGetsTheLog(t *testing.T) {
 	}
 }
 
-func TestUnusable_NamesOnlyTheSafetyNetsThatAreInUse(t *testing.T) {
+func TestUnusable_ListsOnlyRecoveryFeaturesInUse(t *testing.T) {
 	got := unusable(&stats.ChangeLog{}, nil, &wire.StandbyStatus{Problem: "the source is gone"})
 	if !maps.Equal(got, map[string]int64{"undo": 0, "standby": 1}) {
 		t.Errorf("unusable() = %v, want map[standby:1 undo:0]", got)
@@ -129,7 +129,7 @@ func TestUnusable_NamesOnlyTheSafetyNetsThatAreInUse(t *testing.T) {
 func TestChangeLogStatus_ReportsAGapWithoutABaseSnapshot(t *testing.T) {
 	gap := changelog.Span{Last: 5, Since: changelog.NoBaseSnapshot}
 	s := changeLogStatus(1, reports{self: {ChangeLog: []changelog.Span{gap}}})
-	if s.Problem == "" || len(s.Lacking) != 1 || changeLogStatus(1, reports{self: {}}) != nil {
+	if s.Problem == "" || len(s.WithoutBase) != 1 || changeLogStatus(1, reports{self: {}}) != nil {
 		t.Errorf("changeLogStatus = %+v, want a problem and 1 partition in Lacking (and nil without a change log)", s)
 	}
 }

@@ -25,8 +25,8 @@ const (
 
 // FrontEnd exposes the causes of rejected writes that only the client-facing server knows about.
 type FrontEnd struct {
-	Paused         func() bool // reports whether CLIENT PAUSE is in effect
-	BufferRefusals *atomic.Uint64
+	Paused           func() bool // reports whether CLIENT PAUSE is in effect
+	BufferRejections *atomic.Uint64
 }
 
 // writeMonitor determines why a node is rejecting writes, ignoring brief episodes. The status
@@ -36,9 +36,9 @@ type writeMonitor struct {
 	*Collector
 	front FrontEnd
 
-	mu                             sync.Mutex           // guards the fields below
-	conditions                     map[string]condition // keyed by cause
-	memoryRefusals, bufferRefusals counter
+	mu                                 sync.Mutex           // guards the fields below
+	conditions                         map[string]condition // keyed by cause
+	memoryRejections, bufferRejections counter
 }
 
 // condition is a debounced boolean. It changes only after samplesToChange consecutive samples
@@ -100,8 +100,8 @@ func (c *Collector) WatchWrites(ctx context.Context, front FrontEnd, logger *slo
 func (m *writeMonitor) sample() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.memoryRefusals.sample(m.Partitions.Limiter.Refused.Load())
-	m.bufferRefusals.sample(m.front.BufferRefusals.Load())
+	m.memoryRejections.sample(m.Partitions.Limiter.Rejected.Load())
+	m.bufferRejections.sample(m.front.BufferRejections.Load())
 	current := m.causes()
 	for cause := range current {
 		if _, known := m.conditions[cause]; !known {
@@ -118,9 +118,9 @@ func (m *writeMonitor) sample() map[string]string {
 	return changes
 }
 
-// writeRejections returns the value for wire.NodeStatus.RefusesWrites. A cause that has just been
+// writeRejections returns the value for wire.NodeStatus.RejectsWrites. A cause that has just been
 // fixed is omitted immediately, even before WatchWrites logs that it has cleared.
-func (c *Collector) refusesWrites() map[string]string {
+func (c *Collector) writeRejections() map[string]string {
 	m := c.writes.Load()
 	if m == nil {
 		return nil
@@ -138,7 +138,7 @@ func (m *writeMonitor) causes() map[string]string {
 	found := map[string]string{}
 	set := m.Partitions
 	switch peer := set.Limiter.FullPeer(); {
-	case set.Limiter.Exhausted(), peer == "" && m.memoryRefusals.grows:
+	case set.Limiter.Exhausted(), peer == "" && m.memoryRejections.grows:
 		found[wire.CauseMemory] = set.Limiter.Explain()
 	case peer != "":
 		found[wire.CausePeerMemory] = fmt.Sprintf(
@@ -153,7 +153,7 @@ func (m *writeMonitor) causes() map[string]string {
 	if set.Clustered() && set.Own.AddressClaimed.Load() {
 		found[wire.CauseAddress] = partition.ErrAddressClaimed.Error()
 	}
-	if set.Clustered() && m.lacksQuorum() {
+	if set.Clustered() && m.quorumLost() {
 		found[wire.CauseQuorum] = "a partition has no reachable leader, or fewer voters than min-replicas: " +
 			"start the missing nodes, and check the network"
 	}
@@ -164,7 +164,7 @@ func (m *writeMonitor) causes() map[string]string {
 			found[wire.CauseBackpressure] = err.Error()
 		}
 	}
-	if m.bufferRefusals.grows {
+	if m.bufferRejections.grows {
 		found[wire.CauseBuffers] = "clients have used up buffer-limit: raise the limit, or find those " +
 			"clients with CLIENT LIST"
 	}
@@ -184,12 +184,12 @@ func (m *writeMonitor) diskIsFull() bool {
 	log := m.Log.Stats()
 	// NoSpace alone is not enough, because the current log segment continues to accept writes for a
 	// while.
-	return log.NoSpace && log.RefusedNoSpace > 0
+	return log.NoSpace && log.RejectedNoSpace > 0
 }
 
 // quorumLost reports whether any partition has no leader or too few voters. It returns false while
 // a new cluster is forming, because such a cluster is expected to wait for its nodes.
-func (m *writeMonitor) lacksQuorum() bool {
+func (m *writeMonitor) quorumLost() bool {
 	if view := m.Cluster.Meta.View(); view == nil || view.Forming() > 0 {
 		return false
 	}
@@ -199,5 +199,5 @@ func (m *writeMonitor) lacksQuorum() bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(m.Partitions.Present(), (*partition.Partition).LacksVoters)
+	return slices.ContainsFunc(m.Partitions.Present(), (*partition.Partition).HasTooFewVoters)
 }

@@ -29,7 +29,7 @@ func (s *Sweeper) sweepFields(p *partition.Partition) (more bool) {
 	var keys [][]byte // one element per write
 	spare := extraFieldWrites
 	wrapped := p.Table.ExpiredFields(s.set.Standby.ExpiryTime(now), sweepBatch, func(key []byte, fields int) {
-		extra := min((fields-1)/command.ExpiredAtOnce, spare)
+		extra := min((fields-1)/command.MaxExpiredPerWrite, spare)
 		spare -= extra
 		keys = append(keys, slices.Repeat([][]byte{key}, 1+extra)...)
 		s.foundFields = true

@@ -19,15 +19,15 @@ import (
 )
 
 // fixture is a Sweeper for one standalone in-memory partition, with a clock that the test advances.
-type sweepBench struct {
+type fixture struct {
 	*Sweeper
 	t   *testing.T
 	p   *partition.Partition
 	now time.Time
 }
 
-func newSweepBench(t *testing.T) *sweepBench {
-	b := &sweepBench{t: t, now: time.UnixMilli(1_700_000_000_000)}
+func newFixture(t *testing.T) *fixture {
+	b := &fixture{t: t, now: time.UnixMilli(1_700_000_000_000)}
 	clock := &monoclock.Clock{Wall: func() time.Time { return b.now }, Start: b.now}
 	state := new(standby.State)
 	set := partition.NewSet(partition.Config{
@@ -50,7 +50,7 @@ func (discard) Result(int, *command.Result) {}
 func (discard) Done()                       {}
 func (discard) Failed(error)                {}
 
-func (b *sweepBench) write(entry []byte) {
+func (b *fixture) write(entry []byte) {
 	b.t.Helper()
 	if _, err := b.set.Writer.Submit(b.p, b.set.Now(), entry, discard{}); err != nil {
 		b.t.Fatal(err)
@@ -58,20 +58,20 @@ func (b *sweepBench) write(entry []byte) {
 }
 
 // call executes a command such as "hget key field".
-func (b *sweepBench) call(format string, args ...any) {
+func (b *fixture) call(format string, args ...any) {
 	b.t.Helper()
 	b.write(command.AppendCall(command.Begin(nil), bytes.Fields(fmt.Appendf(nil, format, args...))))
 }
 
 // putExpiring writes "key" with a TTL of 100 ms.
-func (b *sweepBench) putExpiring() {
+func (b *fixture) putExpiring() {
 	b.t.Helper()
 	b.write(command.AppendPut(command.Begin(nil), []byte("key"), []byte("1"), command.PutOp{ExpireAt: b.set.Now() + 100}))
 }
 
 // sweepAfter advances the clock by d and sweeps once. It returns the number of log entries that the
 // sweeper wrote.
-func (b *sweepBench) sweepAfter(d time.Duration) (entries uint64) {
+func (b *fixture) sweepAfter(d time.Duration) (entries uint64) {
 	b.now = b.now.Add(d)
 	before := b.p.State().Index
 	b.sweepEach(b.set.Present(), b.now)
@@ -79,7 +79,7 @@ func (b *sweepBench) sweepAfter(d time.Duration) (entries uint64) {
 }
 
 func TestSweeper_AdvancesLogTimeWithoutWrites(t *testing.T) {
-	b := newSweepBench(t)
+	b := newFixture(t)
 	b.putExpiring()
 	if b.sweepAfter(0) != 0 || b.p.Table.Len() != 1 {
 		t.Error("before the key expired, the sweeper removed it or wrote a log entry; want neither")
@@ -102,7 +102,7 @@ func TestSweeper_AdvancesLogTimeWithoutWrites(t *testing.T) {
 // The sweeper removes expired hash fields even if no client writes to the hash, and removes the
 // hash along with its last field.
 func TestSweeper_RemovesExpiredFields(t *testing.T) {
-	b := newSweepBench(t)
+	b := newFixture(t)
 	b.call("hsetex key px 100 fields 1 field value")
 	if b.sweepAfter(0); b.p.Table.Len() != 1 {
 		t.Fatal("the field was removed before it expired")
@@ -118,13 +118,13 @@ func TestSweeper_RemovesExpiredFields(t *testing.T) {
 }
 
 // round advances the clock by one sweep interval and performs the sweeps of a full round.
-func (b *sweepBench) round() {
+func (b *fixture) round() {
 	b.now = b.now.Add(sweepEvery)
 	b.catchUp(b.sweepEach(b.set.Present(), b.now), b.now)
 }
 
 func TestSweeper_RemovesExpiredHashesAmongManyKeysInOneRound(t *testing.T) {
-	b := newSweepBench(t)
+	b := newFixture(t)
 	const others, hashes = 10_000, 50
 	for i := range others {
 		b.call("hset other%d field value", i)
@@ -138,8 +138,8 @@ func TestSweeper_RemovesExpiredHashesAmongManyKeysInOneRound(t *testing.T) {
 	}
 }
 
-func TestSweeper_ReturnsTheMemoryOfDeletedHashesInOneRound(t *testing.T) {
-	b := newSweepBench(t)
+func TestSweeper_FreesMemoryOfDeletedHashesInOneRound(t *testing.T) {
+	b := newFixture(t)
 	const hashes = 5000
 	for i := range hashes {
 		b.call("hset %d field %01300d", i, i)
@@ -157,7 +157,7 @@ func TestSweeper_ReturnsTheMemoryOfDeletedHashesInOneRound(t *testing.T) {
 }
 
 func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
-	b := newSweepBench(t)
+	b := newFixture(t)
 	b.putExpiring()
 	lockAll := &txn.Prepare{ID: txn.ID{Epoch: 1, Counter: 1}, Participants: []int{0, 1}, AllKeys: true}
 	entry := command.AppendTransaction(command.Begin(nil), lockAll.Append(nil))
@@ -172,7 +172,7 @@ func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
 
 // In a cluster with 900 partitions, the sweep list must contain a partition only while its replica
 // is on this node and for lingerRounds rounds afterward.
-func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
+func TestSweeper_VisitsOnlyLocalAndRecentlyRemovedReplicas(t *testing.T) {
 	set := partition.NewSet(partition.Config{Memory: store.NewMemory(0), Founding: 1, MaxPartitions: 900})
 	set.Partitions()[0].SetMode(partition.ModeAbsent)
 	round := 0
@@ -191,10 +191,10 @@ func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
 	}
 	expect("without a replica", 3, 0, 0)
 	all[517].SetMode(partition.ModeRaft)
-	expect("after a replica arrives", 2*restAfter, 2*restAfter, 1)
+	expect("after a replica arrives", 2*lingerRounds, 2*lingerRounds, 1)
 	all[517].SetMode(partition.ModeAbsent)
-	expect("after the replica leaves", restAfter, restAfter, 0)
-	round = 4 * restAfter
+	expect("after the replica leaves", lingerRounds, lingerRounds, 0)
+	round = 4 * lingerRounds
 	expect("much later", 3, 0, 0)
 	set.Partitions()[899].SetMode(partition.ModeForming)
 	expect("during a split", 1, 0, 0)
@@ -218,7 +218,7 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 		{"all keys expired", 1, 5 * time.Millisecond, catchUpBudget},
 		{"budget above catchUpBudget", 1, 30 * time.Millisecond, 30 * time.Millisecond},
 	} {
-		b := newSweepBench(t)
+		b := newFixture(t)
 		for i := range keys {
 			op := command.PutOp{ExpireAt: b.set.Now() + time.Hour.Milliseconds()}
 			if i%c.expiredOneIn == 0 {

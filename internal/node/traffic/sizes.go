@@ -117,7 +117,7 @@ func (m *measurement) scan(ctx context.Context) {
 		}
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
-	for cursor := m.table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Rest(ctx) == nil; {
+	for cursor := m.table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Throttle(ctx) == nil; {
 		cursor = m.table.Scan(cursor, fork.ScanBatch, add)
 	}
 	var sum int64

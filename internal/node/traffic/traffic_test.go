@@ -46,7 +46,7 @@ func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 	}
 }
 
-func TestSlotSizes_FindOneHugeKeyAndLeaveOutMovedKeys(t *testing.T) {
+func TestSlotSizes_FindsHugeKeyAndExcludesMovedKeys(t *testing.T) {
 	table := store.New(store.Options{})
 	defer table.Close()
 	put := func(key string, bytes int) {
@@ -73,7 +73,7 @@ func TestSlotSizes_FindOneHugeKeyAndLeaveOutMovedKeys(t *testing.T) {
 	}
 }
 
-func TestMergeTransactions_ListsEachPendingBatchOnceAndTheOldestFirst(t *testing.T) {
+func TestMergeTransactions_ListsPendingOnceOldestFirst(t *testing.T) {
 	s := MergeTransactions(twoNodes(), []*wire.TransactionStatus{
 		{Pending: []wire.PendingStatus{{ID: "new", AgeMs: 5, Locked: []int{2}}, {ID: "old", AgeMs: 4, Locked: []int{3}}}},
 		nil,

@@ -46,7 +46,7 @@ func (m *TransactionMeter) CountCommit(requests int, describe func(sample int) w
 	total := m.across.Add(uint64(requests))
 	sample := describe(int((total * 0x9e3779b97f4a7c15 >> 32) % uint64(requests)))
 	sample.Writes = uint64(requests)
-	m.meter.Note(sample)
+	m.meter.Record(sample)
 }
 
 // totals returns the counters accumulated since the node started.
@@ -76,7 +76,7 @@ func (m *TransactionMeter) Report() *wire.TransactionStatus {
 		s.LeadersTogether = metagroup.LeadersTogether(view)
 	}
 	for _, p := range m.Partitions.Present() {
-		if b := p.Pending(); b.Locks != nil && p.Raft().Leads() {
+		if b := p.Prepared(); b.Locks != nil && p.Raft().Leads() {
 			addPending(s, wire.PendingStatus{
 				ID: b.ID.String(), AgeMs: time.Since(b.Since).Milliseconds(),
 				Participants: b.Participants, Locked: []int{p.Number},
@@ -152,7 +152,7 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 		together := false
 		if metagroup.Setting(view, metagroup.SettingLeaders) == metagroup.PlaceAuto {
 			var sum stats.TransactionCounts
-			for _, counts := range peers.AskAll(ctx, m.Network, peers.CallWrites, m.lastPeriod()) {
+			for _, counts := range peers.QueryAll(ctx, m.Network, peers.CallWrites, m.lastPeriod()) {
 				sum.Add(counts)
 			}
 			together = policy.Observe(was, sum.Across, sum.Within)

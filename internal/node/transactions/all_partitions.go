@@ -82,7 +82,7 @@ func (m *Manager) attemptInAll(
 	case <-ctx.Done():
 		return id, partition.ErrLocked
 	}
-	b := coordinator.Batch{AllKeys: true, Timeout: timeout, Locked: func(locked txn.ID) { id = locked }}
+	b := coordinator.TxnBatch{AllKeys: true, Timeout: timeout, Locked: func(locked txn.ID) { id = locked }}
 	b.Owner = coordinator.Urgent
 	slots := m.Partitions.Slots().Load()
 	for number := range slots.Len() {
@@ -189,14 +189,14 @@ func (m *Manager) commitChange(ctx context.Context, c databaseChange) error {
 	// Partition 0 votes no if the session is not new, which means either that an earlier attempt
 	// was committed or that the session has expired.
 	var earlier command.Result
-	repeated := func() bool {
+	isRetry := func() bool {
 		result, isNew := set.Writer.Outcome(set.Partitions()[0], c.Session)
 		earlier = result
 		return !isNew
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*lastVoteTimeout)
 	defer cancel()
-	id, err := m.commitInAll(ctx, body, repeated)
+	id, err := m.commitInAll(ctx, body, isRetry)
 	if err == nil && id.IsZero() && earlier.Status != wire.OK {
 		return errExpiredSession
 	}

@@ -41,7 +41,7 @@ type entryMemory struct {
 // SetMemoryReserver sets the function that handles ReserveMemory calls from other nodes.
 func (m *Manager) SetMemoryReserver(r MemoryReserver) { m.memory.reserve.Store(&r) }
 
-func (e *entryMemory) handle(_ context.Context, r *memoryRequest) (refusal any, err error) {
+func (e *entryMemory) handle(_ context.Context, r *memoryRequest) (rejection any, err error) {
 	e.release(r.ID)
 	reserve := e.reserve.Load()
 	if r.Bytes <= 0 || reserve == nil {
@@ -109,10 +109,10 @@ func (m *Manager) requestMemory(ctx context.Context, id string, shares map[ring.
 			continue
 		}
 		calls.Go(func() {
-			var refusal string
-			_ = m.Network.CallJSON(ctx, node, peers.CallEntryMemory, memoryRequest{id, bytes}, &refusal)
-			if refusal != "" {
-				first.Do(func() { err = wire.Errorf(wire.TooLarge, "on the replica at %s, %s", m.addressOf(node), refusal) })
+			var rejection string
+			_ = m.Network.CallJSON(ctx, node, peers.CallEntryMemory, memoryRequest{id, bytes}, &rejection)
+			if rejection != "" {
+				first.Do(func() { err = wire.Errorf(wire.TooLarge, "on the replica at %s, %s", m.addressOf(node), rejection) })
 			}
 		})
 	}

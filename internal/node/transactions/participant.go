@@ -15,13 +15,13 @@ import (
 // the coordinator's messages to its Raft group, and replies once they have been applied. A function
 // that takes an exchange.ReplyFunc does not call it if the function returns an error.
 
-func (m *Manager) finishOrFence(p *partition.Partition, body []byte, answer exchange.Answer) error {
+func (m *Manager) finishOrFence(p *partition.Partition, body []byte, reply exchange.ReplyFunc) error {
 	message, err := txn.Decode(body)
 	if err != nil {
 		return err
 	}
-	return m.Partitions.Writer.Participate(p, message, nil, func(a txn.Answer, err error) {
-		answer(a.Append(nil), WireError(err))
+	return m.Partitions.Writer.Participate(p, message, nil, func(a txn.Reply, err error) {
+		reply(a.Append(nil), WireError(err))
 	})
 }
 
@@ -29,7 +29,7 @@ func (m *Manager) finishOrFence(p *partition.Partition, body []byte, answer exch
 // the log. The coordinator resends a request when the reply is slow, and logging every copy would
 // slow down a large batch even more. All copies belong to the same exchange.Call, so the vote on
 // the first copy serves as the reply to all of them.
-func (m *Manager) prepare(p *partition.Partition, body []byte, answer exchange.Answer) error {
+func (m *Manager) prepare(p *partition.Partition, body []byte, reply exchange.ReplyFunc) error {
 	head, encoded := coordinator.CutPrepareHead(body)
 	if len(encoded) == 0 { // only the head was sent; see announceIfLarge
 		m.prepares.announce(p.Number, head, m.Partitions.Now())
@@ -38,16 +38,16 @@ func (m *Manager) prepare(p *partition.Partition, body []byte, answer exchange.A
 	decoded, err := txn.Decode(encoded)
 	message, ok := decoded.(*txn.Prepare)
 	if err != nil || !ok {
-		return exchange.ErrDamaged
+		return exchange.ErrCorrupt
 	}
 	vote := pendingVote{p.Number, message.ID}
 	if !m.prepares.begin(vote) {
 		return nil
 	}
 	err = m.admit(p, head, func(lock *partition.WriteLock) error {
-		return m.Partitions.Writer.Participate(p, message, lock, func(a txn.Answer, err error) {
+		return m.Partitions.Writer.Participate(p, message, lock, func(a txn.Reply, err error) {
 			m.prepares.end(vote)
-			answer(a.Append(nil), WireError(err))
+			reply(a.Append(nil), WireError(err))
 		})
 	})
 	if err != nil {

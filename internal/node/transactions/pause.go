@@ -47,19 +47,19 @@ func pauseRequest(kind exchange.Kind, owner uint64, partitions int) exchange.Req
 // gate blocks transaction batches during a pause, and lets them through otherwise. Searches that
 // request a pause at the same time share it.
 type gate struct {
-	mu      sync.Mutex
-	changed sync.Cond // uses mu, which guards the fields below
-	batches int       // number of batches that have entered and not yet left
-	owners  map[uint64]*pauseOwner
-	pause   *time.Timer // ends the current pause; nil if not paused
-	since   time.Time   // start of the current pause
-	resting bool        // a pause has just ended, so the next one must wait
+	mu          sync.Mutex
+	changed     sync.Cond // uses mu, which guards the fields below
+	batches     int       // number of batches that have entered and not yet left
+	owners      map[uint64]*pauseOwner
+	pause       *time.Timer // ends the current pause; nil if not paused
+	since       time.Time   // start of the current pause
+	coolingDown bool        // a pause has just ended, so the next one must wait
 }
 
 // pauseOwner represents a search that holds a pause or is waiting for one.
 type pauseOwner struct {
-	partitions int             // number of partitions that still need the pause
-	answer     exchange.Answer // nil once it has been called
+	partitions int                // number of partitions that still need the pause
+	reply      exchange.ReplyFunc // nil once it has been called
 }
 
 func newGate() *gate {
@@ -87,7 +87,7 @@ func (g *gate) leave() {
 }
 
 // handle is the exchange.Handler for Pause and Resume requests.
-func (g *gate) handle(r exchange.Request, answer exchange.Answer) {
+func (g *gate) handle(r exchange.Request, reply exchange.ReplyFunc) {
 	in := exchange.NewReader(r.Body)
 	id := in.Number()
 	partitions := in.Int()
@@ -95,7 +95,7 @@ func (g *gate) handle(r exchange.Request, answer exchange.Answer) {
 	defer g.mu.Unlock()
 	switch owner := g.owners[id]; {
 	case r.Kind == exchange.Pause:
-		g.owners[id] = &pauseOwner{partitions, answer}
+		g.owners[id] = &pauseOwner{partitions, reply}
 	case owner == nil:
 	case owner.partitions > partitions:
 		owner.partitions -= partitions
@@ -111,19 +111,19 @@ func (g *gate) update() {
 	switch {
 	case g.pause != nil && len(g.owners) == 0:
 		g.endPause()
-	case g.pause == nil && len(g.owners) > 0 && !g.resting:
+	case g.pause == nil && len(g.owners) > 0 && !g.coolingDown:
 		g.startPause()
 	}
 	if g.pause != nil && g.batches == 0 {
-		g.answerOwners()
+		g.notifyOwners()
 	}
 }
 
-func (g *gate) answerOwners() {
+func (g *gate) notifyOwners() {
 	for _, owner := range g.owners {
-		if owner.answer != nil {
-			owner.answer(nil, nil)
-			owner.answer = nil
+		if owner.reply != nil {
+			owner.reply(nil, nil)
+			owner.reply = nil
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (g *gate) startPause() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if g.pause == timer {
-			g.answerOwners() // owners that are still waiting proceed without a pause
+			g.notifyOwners() // owners that are still waiting proceed without a pause
 			clear(g.owners)
 			g.endPause()
 		}
@@ -146,12 +146,12 @@ func (g *gate) startPause() {
 func (g *gate) endPause() {
 	g.pause.Stop()
 	g.pause = nil
-	g.resting = true
+	g.coolingDown = true
 	g.changed.Broadcast()
 	time.AfterFunc(time.Since(g.since)+time.Millisecond, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.resting = false
+		g.coolingDown = false
 		g.update()
 	})
 }

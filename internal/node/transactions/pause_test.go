@@ -10,14 +10,14 @@ import (
 )
 
 // requestPause requests a pause, and returns a channel that is closed when the gate replies.
-func askPause(g *gate, owner uint64, partitions int) <-chan struct{} {
+func requestPause(g *gate, owner uint64, partitions int) <-chan struct{} {
 	paused := make(chan struct{})
 	g.handle(pauseRequest(exchange.Pause, owner, partitions), func([]byte, *wire.Error) { close(paused) })
 	return paused
 }
 
 // batchDelay returns how long the gate blocks a batch.
-func waitOfBatch(g *gate) time.Duration {
+func batchDelay(g *gate) time.Duration {
 	start := time.Now()
 	g.enter()
 	g.leave()
@@ -30,8 +30,8 @@ func TestGate_PausesFromTheLastBatchUntilAllPartitionsAreResumed(t *testing.T) {
 		start := time.Now()
 		g.enter()
 		time.AfterFunc(10*time.Millisecond, g.leave)
-		first := askPause(g, 1, 3)
-		second := askPause(g, 2, 3)
+		first := requestPause(g, 1, 3)
+		second := requestPause(g, 2, 3)
 		<-first
 		<-second
 		if got := time.Since(start); got != 10*time.Millisecond {
@@ -40,22 +40,22 @@ func TestGate_PausesFromTheLastBatchUntilAllPartitionsAreResumed(t *testing.T) {
 		g.handle(pauseRequest(exchange.Resume, 1, 3), nil)
 		g.handle(pauseRequest(exchange.Resume, 2, 2), nil)
 		time.AfterFunc(5*time.Millisecond, func() { g.handle(pauseRequest(exchange.Resume, 2, 1), nil) })
-		if got := waitOfBatch(g); got != 5*time.Millisecond {
+		if got := batchDelay(g); got != 5*time.Millisecond {
 			t.Errorf("batch waited %v, want 5ms (until the last Resume)", got)
 		}
 	})
 }
 
-func TestGate_EndsAForgottenPauseAndThenLetsBatchesPass(t *testing.T) {
+func TestGate_AbandonedPauseTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
-		<-askPause(g, 1, 1)
-		if got := waitOfBatch(g); got != maxPause {
+		<-requestPause(g, 1, 1)
+		if got := batchDelay(g); got != maxPause {
 			t.Errorf("batch waited %v, want %v", got, maxPause)
 		}
 		ended := time.Now()
-		next := askPause(g, 2, 1)
-		if got := waitOfBatch(g); got != 0 {
+		next := requestPause(g, 2, 1)
+		if got := batchDelay(g); got != 0 {
 			t.Errorf("batch waited %v after the pause, want 0", got)
 		}
 		<-next

@@ -58,16 +58,16 @@ type recordingService struct {
 	served      []int
 	coordinator ring.NodeID
 	prepares    int
-	refusal     error // returned by Prepare
+	prepareErr  error // returned by Prepare
 }
 
 // Prepare does not call propose, so the vote stays pending.
 func (s *recordingService) Prepare(*partition.Partition, uint64, func(*partition.WriteLock) error) error {
 	s.prepares++
-	return s.refusal
+	return s.prepareErr
 }
 
-func (s *recordingService) Serve(p *partition.Partition, _ exchange.Request, answer exchange.Answer) {
+func (s *recordingService) Serve(p *partition.Partition, _ exchange.Request, answer exchange.ReplyFunc) {
 	s.served = append(s.served, p.Number)
 	answer(nil, nil)
 }
@@ -77,21 +77,21 @@ func (s *recordingService) SetCoordinator(id ring.NodeID) { s.coordinator = id }
 func TestManager_PassesOnlyRequestsForItsPartitionsToTheService(t *testing.T) {
 	m := newManager(t)
 	service := new(recordingService)
-	refuses := func(number int) (refused bool) {
+	rejects := func(number int) (rejected bool) {
 		m.handle(exchange.Request{Kind: exchange.Fetch, Partition: number}, func(_ []byte, err *wire.Error) {
-			refused = err != nil
+			rejected = err != nil
 		})
-		return refused
+		return rejected
 	}
-	if !refuses(1) {
+	if !rejects(1) {
 		t.Error("a request was accepted before SetService, want it rejected")
 	}
 	m.SetService(service)
-	if refuses(1) || !refuses(4) {
+	if rejects(1) || !rejects(4) {
 		t.Error("want a request for partition 1 to be served and a request for partition 4 to be rejected")
 	}
 	m.Partitions.SetReady(false)
-	if !refuses(1) || len(service.served) != 1 || service.served[0] != 1 {
+	if !rejects(1) || len(service.served) != 1 || service.served[0] != 1 {
 		t.Errorf("served partitions = %v, want [1], and requests to be rejected while the node is not ready",
 			service.served)
 	}
@@ -115,7 +115,7 @@ func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
 	}
 }
 
-func TestManager_RefusesABatchFromAWrongClock(t *testing.T) {
+func TestManager_RejectsBatchFromSkewedClock(t *testing.T) {
 	const reserved, slack = 77, 5000 // slack allows for the test's run time on a busy machine
 	m := newManager(t)
 	check := func(owner uint64, behindMs int64) error {
@@ -153,7 +153,7 @@ func TestManager_ComparesClocksWhenALargeBatchIsAnnounced(t *testing.T) {
 	}
 }
 
-func TestManager_ProposesARepeatedPrepareOnlyAfterARefusal(t *testing.T) {
+func TestManager_ProposesResentPrepareOnlyAfterRejection(t *testing.T) {
 	m := newManager(t)
 	service := new(recordingService)
 	m.SetService(service)
@@ -171,7 +171,7 @@ func TestManager_ProposesARepeatedPrepareOnlyAfterARefusal(t *testing.T) {
 		{"another partition", 1, 1, nil, 1},
 		{"the next batch", 0, 2, nil, 1},
 	} {
-		*service = recordingService{refusal: step.refusal}
+		*service = recordingService{prepareErr: step.refusal}
 		message := txn.Prepare{ID: txn.ID{Epoch: 1, Counter: step.batch}, Participants: []int{0, 1}}
 		body := message.Append(head.Append(nil))
 		request := exchange.Request{Kind: exchange.Prepare, Partition: step.partition, Body: body}

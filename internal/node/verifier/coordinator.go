@@ -87,7 +87,7 @@ func (c *Coordinator) compare(ctx context.Context, view *meta.State, number int)
 		calls.Go(func() {
 			reply := marker
 			for !reply.Done && reply.Skipped == "" && c.active(ctx) {
-				reply = c.ask(ctx, r.Node, hashRequest{Partition: number, Index: marker.Index})
+				reply = c.call(ctx, r.Node, hashRequest{Partition: number, Index: marker.Index})
 			}
 			if !reply.Done && reply.Skipped == "" {
 				reply = skipped(errMissed)
@@ -114,7 +114,7 @@ func (c *Coordinator) appendMarker(ctx context.Context, number int) hashReply {
 	for deadline := time.Now().Add(peers.CallTimeout + maxWait); ; {
 		reply := skipped(partition.ErrNoLeader)
 		if leader, _ := c.Leaders.Get(partition.GroupID(number)); !leader.IsZero() {
-			reply = c.ask(ctx, leader, hashRequest{Partition: number})
+			reply = c.call(ctx, leader, hashRequest{Partition: number})
 		}
 		if reply.Skipped == "" {
 			return reply
@@ -126,14 +126,14 @@ func (c *Coordinator) appendMarker(ctx context.Context, number int) hashReply {
 }
 
 // call sends a hash request to a node, which may be this one.
-func (c *Coordinator) ask(ctx context.Context, node ring.NodeID, r hashRequest) (reply hashReply) {
+func (c *Coordinator) call(ctx context.Context, node ring.NodeID, r hashRequest) (reply hashReply) {
 	if m := c.Meta.View().Member(node); m == nil || !m.Up() {
-		return skipped(errNoAnswer)
+		return skipped(errNoResponse)
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 	defer cancel()
 	if c.Network.CallJSON(ctx, node, peers.CallHash, r, &reply) != nil {
-		return skipped(errNoAnswer)
+		return skipped(errNoResponse)
 	}
 	return reply
 }
@@ -146,14 +146,14 @@ func (c *Coordinator) log(ctx context.Context, r *meta.RecordHashes) {
 	level := slog.LevelInfo
 	message := LogEqual
 	for _, h := range r.Hashes {
-		answer := h.Skipped
-		if answer == "" {
-			answer = fmt.Sprintf("%016x", h.Hash)
+		result := h.Skipped
+		if result == "" {
+			result = fmt.Sprintf("%016x", h.Hash)
 			distinct[h.Hash] = true
 		} else {
 			message = "some replicas of a partition were not checked"
 		}
-		attrs = append(attrs, "node_"+c.Meta.NameOf(h.Node), answer)
+		attrs = append(attrs, "node_"+c.Meta.NameOf(h.Node), result)
 	}
 	if len(distinct) > 1 {
 		level = slog.LevelError

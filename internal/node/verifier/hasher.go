@@ -29,7 +29,7 @@ var (
 	errBehind     = errors.New("it is lagging behind the leader")
 	errMissed     = errors.New("it has restarted, received a snapshot, or started another check")
 	errMemory     = errors.New("its node is low on memory")
-	errNoAnswer   = errors.New("its node does not respond")
+	errNoResponse = errors.New("its node does not respond")
 	errOnlyMember = errors.New("it is the only replica")
 )
 
@@ -64,7 +64,7 @@ type Hasher struct {
 type job struct {
 	partition int
 	index     uint64
-	asked     atomic.Bool
+	requested atomic.Bool
 	result    atomic.Pointer[hashReply] // nil until the job has finished
 }
 
@@ -99,9 +99,9 @@ func (h *Hasher) hash(ctx context.Context, j *job, view *partition.BackupView) (
 		case h.Partitions.Limiter.Usage.NearPressure():
 			return errMemory
 		}
-		return duty.Rest(ctx)
+		return duty.Throttle(ctx)
 	}
-	for deadline := time.Now().Add(keepView); !j.asked.Load(); {
+	for deadline := time.Now().Add(keepView); !j.requested.Load(); {
 		if !timeutil.Sleep(ctx, pollEvery) || time.Now().After(deadline) {
 			return 0, errMissed
 		}
@@ -153,7 +153,7 @@ func (h *Hasher) awaitHash(ctx context.Context, p *partition.Partition, index ui
 		j := h.latest.Load()
 		reply := skipped(errBehind)
 		if j != nil && j.partition == p.Number && j.index == index {
-			j.asked.Store(true)
+			j.requested.Store(true)
 			if result := j.result.Load(); result != nil {
 				return *result
 			}

@@ -46,7 +46,7 @@ func (r replica) applyMarker(index uint64) {
 	r.p.Raft().SetApplied(index)
 }
 
-func (r replica) ask(index uint64) (reply hashReply) {
+func (r replica) requestHash(index uint64) (reply hashReply) {
 	body, err := peers.HandleJSON(r.Handle)(r.t.Context(), fmt.Appendf(nil, `{"index":%d}`, index))
 	if err == nil {
 		err = json.Unmarshal(body, &reply)
@@ -59,35 +59,35 @@ func (r replica) ask(index uint64) (reply hashReply) {
 
 func (r replica) wantSkipped(index uint64, why error) {
 	r.t.Helper()
-	if got := r.ask(index); got != skipped(why) {
+	if got := r.requestHash(index); got != skipped(why) {
 		r.t.Errorf("reply for index %d = %+v, want it skipped with %q", index, got, why)
 	}
 }
 
 // The hash must reflect the table at the moment when the marker was applied. It must ignore staging
 // keys, and writes made after the marker.
-func TestHasher_AnswersForTheMomentOfTheMarker(t *testing.T) {
+func TestHasher_HashesTheTableAsOfTheMarker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, 0)
 		r.put([]byte("key"), []byte("first"))
 		r.applyMarker(5)
-		want := r.ask(5)
+		want := r.requestHash(5)
 
 		staged, _ := database.StagingKeys([]byte("key"))
 		r.put(staged, []byte("invisible"))
 		r.applyMarker(6)
 		r.put([]byte("key"), []byte("second"))
-		if got := r.ask(6); !got.Done || got.Hash != want.Hash {
+		if got := r.requestHash(6); !got.Done || got.Hash != want.Hash {
 			t.Errorf("reply = %+v, want hash %d from before the write", got, want.Hash)
 		}
 		r.applyMarker(7)
-		if got := r.ask(7); !got.Done || got.Hash == want.Hash {
+		if got := r.requestHash(7); !got.Done || got.Hash == want.Hash {
 			t.Errorf("reply = %+v, want a different hash after the write", got)
 		}
 	})
 }
 
-func TestHasher_GivesNoHashForAnotherIndex(t *testing.T) {
+func TestHasher_SkipsIndexWithoutAMarker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, 0)
 		r.applyMarker(5)
@@ -100,7 +100,7 @@ func TestHasher_GivesNoHashForAnotherIndex(t *testing.T) {
 	})
 }
 
-func TestHasher_KeepsOneViewAndOnlyForAWhile(t *testing.T) {
+func TestHasher_RetainsOnlyOneViewForALimitedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, 0)
 		for index := range uint64(10) {

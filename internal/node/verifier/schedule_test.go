@@ -66,7 +66,7 @@ func TestRound_StartsAfterAnUpgradeAndOnTheSchedule(t *testing.T) {
 	}
 }
 
-func TestNextPartition_IsTheOneThatHasWaitedLongest(t *testing.T) {
+func TestNextPartition_PicksTheMostOverduePartition(t *testing.T) {
 	const none = -1
 	later := start + minBackoff.Milliseconds()
 	skip := func(s *meta.State) { s.Placements[1].Verification.Hashes = []meta.ReplicaHash{{Skipped: "down"}} }

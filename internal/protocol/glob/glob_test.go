@@ -94,7 +94,7 @@ func recursive(pattern, s []byte) bool {
 	return ok && recursive(pattern[n:], s[1:])
 }
 
-func TestGlob_WideningTheLastStarIsEnough(t *testing.T) {
+func TestGlob_AgreesWithReferenceMatcher(t *testing.T) {
 	alphabet := rapid.SliceOfN(rapid.SampledFrom([]byte("ab")), 0, 10)
 	patterns := rapid.SliceOfN(rapid.SampledFrom([]byte(`ab*?[]^-\`)), 0, 10)
 	property.Check(t, func(t *rapid.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestChecksum_IsThatOfRedis(t *testing.T) {
+func TestChecksum_MatchesRedis(t *testing.T) {
 	if got := checksum(0, []byte("123456789")); got != 0xe9c6d914c4b8d9ca {
 		t.Errorf("checksum(123456789) = %#x, want 0xe9c6d914c4b8d9ca", got)
 	}
@@ -213,7 +213,7 @@ func readToEnd(file []byte) error {
 	return r.Err()
 }
 
-func TestFile_IsReadAsItWasWritten(t *testing.T) {
+func TestFile_RoundTrip(t *testing.T) {
 	fields := []Element{{Key: []byte("f"), Value: []byte("v"), ExpireAt: 4e12}, {Key: []byte("g")}}
 	hash := fileEntry{database: 1, key: "hash", expireAt: 5000, value: &Value{Type: Hash, Elements: fields}}
 	entries := []fileEntry{{key: "string", value: &Value{Text: []byte("v")}}, hash}
@@ -253,9 +253,9 @@ func TestFile_IsReadAsItWasWritten(t *testing.T) {
 
 	t.Run("damaged", func(t *testing.T) {
 		const endBytes = 9 // the end marker and the checksum
-		damaged := bytes.Clone(file)
-		damaged[len(file)-endBytes-3] ^= 1 // in the last field of the hash
-		if readToEnd(damaged) == nil {
+		corrupt := bytes.Clone(file)
+		corrupt[len(file)-endBytes-3] ^= 1 // in the last field of the hash
+		if readToEnd(corrupt) == nil {
 			t.Error("reading a file with a flipped bit succeeded, want an error")
 		}
 	})

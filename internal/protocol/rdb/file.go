@@ -22,7 +22,7 @@ const (
 	opModule       = 0xf7
 	opIdle         = 0xf8
 	opFrequency    = 0xf9
-	opFact         = 0xfa
+	opAux          = 0xfa
 	opSizes        = 0xfb
 	opExpiryMs     = 0xfc
 	opExpirySecond = 0xfd
@@ -43,11 +43,11 @@ const (
 )
 
 // ErrTruncated is returned for a file that ends before its end marker and checksum.
-var ErrCutOff = errors.New("the file ends too early")
+var ErrTruncated = errors.New("the file ends too early")
 
 // ErrCorrupt is returned for a file whose checksum does not match. Any key already read from the
 // file may be wrong.
-var ErrDamaged = errors.New("the checksum is wrong: the file is corrupt")
+var ErrCorrupt = errors.New("the checksum is wrong: the file is corrupt")
 
 // ErrNoChecksum is returned for a file that has a newer format version and no checksum.
 var ErrNoChecksum = errors.New("the file's format is newer than VegaDB supports, and it has no checksum: " +
@@ -125,7 +125,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 	}
 	version, err := strconv.Atoi(string(digits))
 	switch {
-	case r.d.err != nil && !errors.Is(r.d.err, ErrCutOff):
+	case r.d.err != nil && !errors.Is(r.d.err, ErrTruncated):
 		return nil, r.d.err
 	case bytes.IndexAny(head, "*#") == 0, bytes.HasPrefix(head, []byte("file ")):
 		// The file contains commands, or is the manifest of an append-only directory.
@@ -188,7 +188,7 @@ func (r *Reader) more(n uint64) error {
 			if err != io.EOF {
 				return err
 			}
-			return ErrCutOff
+			return ErrTruncated
 		}
 	}
 	r.d.b = r.buf[at:]
@@ -295,7 +295,7 @@ func (r *Reader) Next() bool {
 		case code == opEnd:
 			return r.end()
 		}
-		if err := r.between(code); err != nil {
+		if err := r.readRecord(code); err != nil {
 			return r.stop(r.Offset, err)
 		}
 	}
@@ -333,7 +333,7 @@ func (r *Reader) entry(code uint8) bool {
 	r.Key = append(r.Key[:0], key.text()...)
 	r.d.scratch = key.scratch
 	if r.d.err != nil {
-		r.err = r.damaged(r.d.err)
+		r.err = r.keyError(r.d.err)
 		return false
 	}
 	if inParts {
@@ -355,7 +355,7 @@ func (r *Reader) Text() ([]byte, error) {
 	text := d.text()
 	r.d.scratch = d.scratch
 	if d.err != nil {
-		return nil, r.damaged(d.err)
+		return nil, r.keyError(d.err)
 	}
 	return text, nil
 }
@@ -372,7 +372,7 @@ func (r *Reader) Soonest() int64 {
 	return r.ExpireAt
 }
 
-func (r *Reader) damaged(err error) error {
+func (r *Reader) keyError(err error) error {
 	return fmt.Errorf("at byte %d: key %.64q: %w", r.Offset, r.Key, err)
 }
 
@@ -381,16 +381,16 @@ func (r *Reader) Value() (*Value, error) {
 	d := decoder{b: r.Raw[1:]}
 	v := new(Value)
 	if err := d.valueTo(v, r.Raw[0]); err != nil {
-		return nil, r.damaged(err)
+		return nil, r.keyError(err)
 	}
 	return v, nil
 }
 
 // readRecord reads a record that is not a key.
-func (r *Reader) between(code uint8) error {
+func (r *Reader) readRecord(code uint8) error {
 	d := &r.d
 	switch code {
-	case opFact:
+	case opAux:
 		name := string(d.text())
 		value := string(d.text())
 		// Releases before Redis 7 used the name aof-preamble.
@@ -459,7 +459,7 @@ func (r *Reader) end() bool {
 	case got == 0 && r.isNewer():
 		return r.stop(r.at(), ErrNoChecksum)
 	case got != 0 && got != want:
-		return r.stop(r.at(), ErrDamaged)
+		return r.stop(r.at(), ErrCorrupt)
 	}
 	return false
 }

@@ -79,7 +79,7 @@ var dialects = []struct{ name, file, want string }{
 	{"28 of Valkey", "VALKEY081\x1c\x01h", `at byte 9: key "h": record type 28`},
 }
 
-func TestFile_SignatureDecidesWhatANumberMeans(t *testing.T) {
+func TestFile_SignatureDeterminesMeaningOfCodes(t *testing.T) {
 	for _, c := range dialects {
 		if got := describe(strings.NewReader(c.file)); !strings.HasPrefix(got, c.want) || strings.Count(got, ";") != strings.Count(c.want, ";") {
 			t.Errorf("%s: describe() = %s\nwant prefix %s", c.name, got, c.want)
@@ -111,7 +111,7 @@ func TestZipmap_HasLongValuesAndUnusedBytes(t *testing.T) {
 	}
 }
 
-func TestWriter_KeepsExpiriesOfFieldsWithinTheLimitOfRedis(t *testing.T) {
+func TestWriter_CapsFieldExpiryOnlyForRedis(t *testing.T) {
 	const far = 9_000_000_000_000_000
 	hash := Dump(&Value{Type: Hash, Elements: []Element{{Key: []byte("f"), ExpireAt: far}}})
 	for want, create := range map[int64]func(io.Writer) *Writer{1<<48 - 1: NewWriter, far: NewValkeyWriter} {
@@ -138,7 +138,7 @@ func moduleSection(name string, version int, when uint64, items ...Item) string 
 	return string(e.buf)
 }
 
-func TestFile_SectionsOfModulesAroundTheKeysAreSkipped(t *testing.T) {
+func TestFile_SkipsModuleSectionsAroundKeys(t *testing.T) {
 	text := func(s string) Item { return Item{Kind: ItemText, Text: []byte(s)} }
 	index := moduleSection("ft_index0", 24, 1, Unsigned(1), text("idx\x00"), Unsigned(1<<40), Double(1),
 		Item{Kind: ItemSigned, Number: 1<<64 - 1}, Item{Kind: ItemFloat}, text(strings.Repeat("\xff", 100_000)))

@@ -46,7 +46,7 @@ func (r *Reader) nextPart() bool {
 		r.d.skip(p.tail)
 	}
 	if r.d.err != nil {
-		r.err = r.damaged(r.d.err)
+		r.err = r.keyError(r.d.err)
 		return false
 	}
 	p.left -= items

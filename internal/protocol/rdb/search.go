@@ -16,18 +16,18 @@ const searchModule = "ft_index0"
 
 // indexesAux, followed by a database number, is the name of the auxiliary field in which VegaDB
 // stores its own index definitions. Redis and Valkey ignore auxiliary fields that they do not know.
-const indexesFact = "vegadb-indexes-"
+const indexesAux = "vegadb-indexes-"
 
 // AddIndexes writes a database's search index definitions, in the encoding of package definitions.
 // Any error is reported by Close.
 func (w *Writer) AddIndexes(db int, definitions []byte) {
-	name := strconv.AppendInt([]byte(indexesFact), int64(db), 10)
-	w.write(appendText(appendText([]byte{opFact}, name), definitions))
+	name := strconv.AppendInt([]byte(indexesAux), int64(db), 10)
+	w.write(appendText(appendText([]byte{opAux}, name), definitions))
 }
 
 // readIndexes stores an auxiliary field in r.Indexes if it was written by AddIndexes.
 func (r *Reader) readIndexes(name, value string) {
-	number, ours := strings.CutPrefix(name, indexesFact)
+	number, ours := strings.CutPrefix(name, indexesAux)
 	if !ours {
 		return
 	}

@@ -151,7 +151,7 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 		names = append(names, l.next())
 	}
 	l.number() // the 0 that terminates the header
-	capacity := int(max(min(count, int64(len(l.b)/leastEntry)), 0))
+	capacity := int(max(min(count, int64(len(l.b)/minEntryBytes)), 0))
 	s.Entries = slices.Grow(s.Entries, capacity)
 	fields := d.fields
 	if need := 2 * min(capacity*len(names), len(l.b)/2); cap(fields)-len(fields) < need {
@@ -234,7 +234,7 @@ func (d *decoder) assign(g *Group, consumer int) StreamID {
 
 // minEntryBytes is the minimum size of an entry in a stream's listpack. An entry has at least four
 // elements of two bytes each: the flags, the two halves of the ID, and the element count.
-const leastEntry = 4 * 2
+const minEntryBytes = 4 * 2
 
 // These limits on the size of one listpack in a stream match Redis's.
 const (

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestParseDouble_TakesWhatRedisTakes(t *testing.T) {
+func TestParseDouble_AcceptsTheSameInputAsRedis(t *testing.T) {
 	for text, want := range map[string]float64{
 		"0": 0, "-0": 0, "1": 1, "+1": 1, "0123": 123, "1.": 1, ".5": 0.5, "-1.5e3": -1500, "1E-2": 0.01, "0x10": 16, "0x1p-1": 0.5, "0e-999": 0, "4e-324": 5e-324,
 		"inf": math.Inf(1), "+Infinity": math.Inf(1), "-INF": math.Inf(-1),

@@ -9,7 +9,7 @@ import (
 
 // nextInline parses one inline command, which is a line of space-separated words.
 func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
-	if err := foreign(buf); err != nil {
+	if err := wrongProtocol(buf); err != nil {
 		p.Reset()
 		return args, 0, err
 	}
@@ -49,7 +49,7 @@ func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 // wrongProtocol returns an error if buf starts like one of two protocols that belong on other
 // ports: TLS, or the protocol between nodes. Without this check, each side would wait for the other
 // without reporting an error.
-func foreign(buf []byte) error {
+func wrongProtocol(buf []byte) error {
 	const node = "VNODE" // start of a node's hello (see package transport), followed by a version
 	switch {
 	case len(buf) > len(node) && string(buf[:len(node)]) == node && buf[len(node)] < '\t':

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestParseInt_TakesOneSpellingOnly(t *testing.T) {
+func TestParseInt_AcceptsOnlyCanonicalIntegers(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": 0, "1": 1, "-1": -1, "10": 10, "9223372036854775807": 1<<63 - 1, "-9223372036854775808": -1 << 63,
 	} {

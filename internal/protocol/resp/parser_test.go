@@ -132,7 +132,7 @@ func request(t *rapid.T) []byte {
 	return b
 }
 
-func TestParser_OutcomeDoesNotDependOnPieces(t *testing.T) {
+func TestParser_OutcomeDoesNotDependOnChunking(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var input []byte
 		for range rapid.IntRange(1, 5).Draw(t, "requests") {
@@ -178,7 +178,7 @@ func TestParser_ReadsAMillionPipelinedCommandsInOneWrite(t *testing.T) {
 // Parsing a command that arrives in many chunks must take time proportional to its size. Before
 // each call, the test overwrites the bytes that the parser has already scanned, so a parser that
 // scanned them again would fail.
-func TestParser_PiecesAreLookedAtOnce(t *testing.T) {
+func TestParser_ScansEachByteOnlyOnce(t *testing.T) {
 	var args [][]byte
 	for i := range 20_000 {
 		args = append(args, fmt.Appendf(nil, "argument %d", i))
@@ -209,7 +209,7 @@ func TestParser_PiecesAreLookedAtOnce(t *testing.T) {
 	}
 }
 
-func TestParser_ArgumentsCannotTouchEachOther(t *testing.T) {
+func TestParser_AppendingToAnArgumentDoesNotOverwriteTheNext(t *testing.T) {
 	for _, input := range []string{"*2\r\n$1\r\na\r\n$1\r\nb\r\n", "a b\r\n"} {
 		p := Parser{Limits: DefaultLimits()}
 		args, _, err := p.Next([]byte(input), nil)
@@ -259,7 +259,7 @@ func TestParser_NextDoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestParser_AnnouncedLengthsAllocateNothing(t *testing.T) {
+func TestParser_DoesNotAllocateForDeclaredLengths(t *testing.T) {
 	for _, input := range []string{"*1048576\r\n", "*1\r\n$536870912\r\n", "*1048576\r\n$536870912\r\n"} {
 		const runs = 100
 		var before, after runtime.MemStats
@@ -278,7 +278,7 @@ func TestParser_AnnouncedLengthsAllocateNothing(t *testing.T) {
 	}
 }
 
-func TestParser_ForgetsALargeCommand(t *testing.T) {
+func TestParser_ReleasesMemoryAfterALargeCommand(t *testing.T) {
 	args := make([][]byte, 100_000)
 	input := encode(args...)
 	p := Parser{Limits: DefaultLimits()}
@@ -363,7 +363,7 @@ func BenchmarkNext(b *testing.B) {
 	}
 }
 
-func TestSkipper_EndsExactlyAfterTheCommandHoweverItIsDivided(t *testing.T) {
+func TestSkipper_StopsAtTheEndOfTheCommandForAnyChunkSize(t *testing.T) {
 	const command, next = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$12\r\n$1\r\n*2\r\n$0\r\n\r\n", "*1\r\n$4\r\nPING\r\n"
 	for step := 1; step <= len(command+next); step++ {
 		var s Skipper

@@ -39,7 +39,7 @@ func TestCutReply_DoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestReplyReader_RefusesMalformedAndLargeReplies(t *testing.T) {
+func TestReplyReader_RejectsMalformedAndOversizedReplies(t *testing.T) {
 	for in, want := range map[string]error{
 		"$2000\r\n":                  ErrTooLarge,
 		"*100\r\n":                   ErrTooLarge,

@@ -15,10 +15,10 @@ func writeSample(w *Writer, values int) {
 }
 
 // testAccount is a fake memory account that grants bytes up to a fixed total.
-type testAccount struct{ held, most int }
+type testAccount struct{ held, limit int }
 
 func (a *testAccount) Take(n int) bool {
-	if a.held+n > a.most {
+	if a.held+n > a.limit {
 		return false
 	}
 	a.held += n
@@ -55,8 +55,8 @@ func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
 	}
 }
 
-func TestLimit_AsksTheAccountBeforeItAllocates(t *testing.T) {
-	account := &testAccount{most: 300_000}
+func TestLimit_ChargesTheAccountBeforeAllocating(t *testing.T) {
+	account := &testAccount{limit: 300_000}
 	w := Writer{Proto: 2}
 	w.BeginLimit(&Limit{Bytes: 1 << 30, Account: account})
 	writeSample(&w, 1000)

@@ -59,7 +59,7 @@ func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 
 func TestWriter_DoesNotAllocate(t *testing.T) {
 	w := Writer{Proto: 3, Buf: make([]byte, 0, 4096)}
-	fault := &Error{"ERR", "text"}
+	replyErr := &Error{"ERR", "text"}
 	value := make([]byte, 100)
 	allocs := testing.AllocsPerRun(100, func() {
 		w.Buf = w.Buf[:0]
@@ -69,7 +69,7 @@ func TestWriter_DoesNotAllocate(t *testing.T) {
 		w.BulkInt(-5)
 		w.Null()
 		w.Double(3.25)
-		w.Error(fault)
+		w.Error(replyErr)
 	})
 	if allocs != 0 {
 		t.Fatalf("Writer made %v allocations per run, want 0", allocs)

@@ -20,7 +20,7 @@ func TestWriter_PairsWritesEachTypeOfValue(t *testing.T) {
 	}
 }
 
-func TestWriter_ListWritesASetAsTheProtocolHasIt(t *testing.T) {
+func TestWriter_ListWritesSetsInBothVersions(t *testing.T) {
 	for proto, want := range map[int]string{2: "*1\r\n*1\r\n$1\r\na\r\n", 3: "*1\r\n~1\r\n$1\r\na\r\n"} {
 		w := Writer{Proto: proto}
 		w.List(Set{"a"})

@@ -127,7 +127,7 @@ type Raft struct {
 
 	ProposalsPending int    `json:"proposals_pending" metric:"raft_proposals_pending" help:"Number of log entries proposed on this node whose outcome is not known yet."`
 	Applied          uint64 `json:"proposals_applied_total" metric:"raft_proposals_total outcome=applied" help:"Number of log entries proposed on this node, by outcome. Each entry holds one or more writes. The outcomes are applied, refused (the entry had no effect), unknown (leadership was lost), early (acknowledged by the leader alone) and busy (the queue was full)."`
-	Refused          uint64 `json:"proposals_refused_total" metric:"raft_proposals_total outcome=refused"`
+	Rejected         uint64 `json:"proposals_refused_total" metric:"raft_proposals_total outcome=refused"`
 	Unknown          uint64 `json:"proposals_unknown_total" metric:"raft_proposals_total outcome=unknown"`
 	Early            uint64 `json:"proposals_early_total" metric:"raft_proposals_total outcome=early"`
 	Busy             uint64 `json:"proposals_busy_total" metric:"raft_proposals_total outcome=busy"`
@@ -141,10 +141,10 @@ type Raft struct {
 	QueueBytes     int64  `json:"queue_bytes" metric:"raft_queue_bytes" help:"Total size of the queued proposals that Raft has not accepted yet."`
 	ApplyLag       uint64 `json:"apply_lag_entries" metric:"raft_apply_lag_entries" help:"Number of committed log entries that this node has not applied yet."`
 	Laggards       int    `json:"laggards" metric:"raft_laggards" help:"Number of replicas on other nodes that are still catching up, in the groups led by this node."`
-	MostLag        uint64 `json:"most_lag_entries" metric:"raft_most_lag_entries" help:"Largest number of log entries by which an active replica lags, in the groups led by this node."`
+	MaxLag         uint64 `json:"most_lag_entries" metric:"raft_most_lag_entries" help:"Largest number of log entries by which an active replica lags, in the groups led by this node."`
 	CatchUpBytes   uint64 `json:"catch_up_bytes_total" metric:"raft_catch_up_sent_bytes_total" help:"Bytes of log entries that were read from disk and sent to lagging replicas."`
 
-	WorkerTurns        uint64  `json:"worker_turns_total" metric:"raft_worker_turns_total" help:"Number of loop iterations of the worker that drives all Raft groups."`
+	WorkerIterations   uint64  `json:"worker_turns_total" metric:"raft_worker_turns_total" help:"Number of loop iterations of the worker that drives all Raft groups."`
 	WorkerBusySeconds  float64 `json:"worker_busy_seconds_total" metric:"raft_worker_busy_seconds_total" help:"Time that the Raft worker has spent working. A rate of 1 means that the worker is saturated."`
 	WorkerLongApplies  uint64  `json:"worker_long_applies_total" metric:"raft_worker_long_applies_total" help:"Number of times that applying a partition's log entries took more than 10 ms."`
 	WorkerSkippedTicks uint64  `json:"worker_skipped_ticks_total" metric:"raft_worker_skipped_ticks_total" help:"Number of 50 ms Raft ticks that were skipped because the worker stalled."`
@@ -172,7 +172,7 @@ type Transfers struct {
 	Installed      uint64 `json:"installed_total" metric:"raft_snapshots_installed_total" help:"Number of times that a replica on this node installed a snapshot received from another node."`
 	Dropped        uint64 `json:"replicas_dropped_total" metric:"replicas_dropped_total" help:"Number of replicas removed from this node."`
 	Replaced       uint64 `json:"replicas_replaced_total" metric:"replicas_replaced_total" help:"Number of corrupt replicas that were removed from this node and replaced."`
-	Damaged        int    `json:"replicas_damaged" metric:"replicas_damaged" help:"Number of corrupt replicas on this node that are waiting to be replaced from other nodes."`
+	Corrupt        int    `json:"replicas_damaged" metric:"replicas_damaged" help:"Number of corrupt replicas on this node that are waiting to be replaced from other nodes."`
 	Halted         int    `json:"replicas_halted" metric:"replicas_halted" help:"Number of replicas on this node that have halted because their committed log entries conflict with the leader's."`
 	Sending        int    `json:"sending" metric:"raft_snapshots_sending" help:"Number of snapshots currently being sent to other nodes."`
 	SendingSent    int64  `json:"sending_sent_bytes" metric:"raft_snapshots_sending_sent_bytes" help:"Bytes sent so far in the snapshot transfers that are in progress."`

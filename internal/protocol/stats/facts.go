@@ -44,7 +44,7 @@ type Facts struct {
 	Commands  []Command     `json:"commands"`          // only commands that have been called
 	Indexes   []SearchIndex `json:"indexes,omitempty"`
 
-	RefusesWrites map[string]string `json:"refuses_writes,omitempty"` // see wire.NodeStatus.RejectsWrites
+	RejectsWrites map[string]string `json:"refuses_writes,omitempty"` // see wire.NodeStatus.RejectsWrites
 }
 
 // Node describes the node and its data.
@@ -52,27 +52,27 @@ type Node struct {
 	Version string `json:"version"`
 	// Name is the configured node name, or the host name by default. It is not necessarily unique
 	// in the cluster.
-	Name             string           `json:"name"`
-	NodeID           string           `json:"node_id"`
-	ClusterID        string           `json:"cluster_id"`
-	Addr             string           `json:"addr"`
-	StartedAt        time.Time        `json:"started_at"`
-	Durability       string           `json:"durability"` // always, everysec, never or in-memory
-	Led              int              `json:"-"`          // number of partitions that it leads
-	Replicated       int              `json:"-"`          // number of partitions with a replica here
-	Partitions       int              `json:"partitions" metric:"partitions" help:"Number of partitions on this node."`
-	Keys             int64            `json:"keys" metric:"keys" help:"Number of keys, including expired keys that have not been deleted yet."`
-	Types            map[string]int64 `json:"types,omitempty" metric:"keys_by_type type" help:"Number of keys by type, including expired keys that have not been deleted yet."`
-	Expiring         int64            `json:"expiring_keys" metric:"expiring_keys" help:"Number of keys that have an expiry time."`
-	Expired          uint64           `json:"expired_keys_total" metric:"expired_keys_total" help:"Number of keys deleted because they expired."`
-	ClockJumps       uint64           `json:"clock_jumps_total" metric:"clock_jumps_total" help:"Number of times that the system clock jumped by more than 10 seconds or the machine was suspended. After a jump, keys expire according to the new time."`
-	Evicted          uint64           `json:"evicted_keys_total" metric:"evicted_keys_total" help:"Number of keys evicted to stay within the memory limit, as configured by the eviction setting."`
-	Watched          int              `json:"watched" metric:"watched_keys" help:"Number of keys and prefixes whose changes are retained because clients are watching them, summed over all partitions."`
-	WatchBytes       int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory used by the changes retained for watches. The limit is 8 MiB per partition."`
-	Unusable         map[string]int64 `json:"safety_net_unusable,omitempty" metric:"safety_net_unusable net" help:"1 if a safety net (undo, archive or standby) is enabled but is not working on this node. Run vega-client cluster status to see why."`
-	UsersFileRefused bool             `json:"users_file_refused" metric:"users_file_refused" help:"1 if this node has not applied a change to its users file or to requirepass. Run vega-client cluster status to see why."`
-	DictionaryUnread bool             `json:"dictionary_unreadable" metric:"compression_dictionary_unreadable" help:"1 if this node could not read its compression-dictionary file at startup and is using a fallback. The server log gives the reason."`
-	StandbyLag       *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Replication lag of a standby, which has every write that its source acknowledged at least this long ago. Until a follower has reported, this is the time since the node started. Only standbys export this metric."`
+	Name              string           `json:"name"`
+	NodeID            string           `json:"node_id"`
+	ClusterID         string           `json:"cluster_id"`
+	Addr              string           `json:"addr"`
+	StartedAt         time.Time        `json:"started_at"`
+	Durability        string           `json:"durability"` // always, everysec, never or in-memory
+	Led               int              `json:"-"`          // number of partitions that it leads
+	Replicated        int              `json:"-"`          // number of partitions with a replica here
+	Partitions        int              `json:"partitions" metric:"partitions" help:"Number of partitions on this node."`
+	Keys              int64            `json:"keys" metric:"keys" help:"Number of keys, including expired keys that have not been deleted yet."`
+	Types             map[string]int64 `json:"types,omitempty" metric:"keys_by_type type" help:"Number of keys by type, including expired keys that have not been deleted yet."`
+	Expiring          int64            `json:"expiring_keys" metric:"expiring_keys" help:"Number of keys that have an expiry time."`
+	Expired           uint64           `json:"expired_keys_total" metric:"expired_keys_total" help:"Number of keys deleted because they expired."`
+	ClockJumps        uint64           `json:"clock_jumps_total" metric:"clock_jumps_total" help:"Number of times that the system clock jumped by more than 10 seconds or the machine was suspended. After a jump, keys expire according to the new time."`
+	Evicted           uint64           `json:"evicted_keys_total" metric:"evicted_keys_total" help:"Number of keys evicted to stay within the memory limit, as configured by the eviction setting."`
+	Watched           int              `json:"watched" metric:"watched_keys" help:"Number of keys and prefixes whose changes are retained because clients are watching them, summed over all partitions."`
+	WatchBytes        int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory used by the changes retained for watches. The limit is 8 MiB per partition."`
+	Unusable          map[string]int64 `json:"safety_net_unusable,omitempty" metric:"safety_net_unusable net" help:"1 if a safety net (undo, archive or standby) is enabled but is not working on this node. Run vega-client cluster status to see why."`
+	UsersFileRejected bool             `json:"users_file_refused" metric:"users_file_refused" help:"1 if this node has not applied a change to its users file or to requirepass. Run vega-client cluster status to see why."`
+	DictionaryUnread  bool             `json:"dictionary_unreadable" metric:"compression_dictionary_unreadable" help:"1 if this node could not read its compression-dictionary file at startup and is using a fallback. The server log gives the reason."`
+	StandbyLag        *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Replication lag of a standby, which has every write that its source acknowledged at least this long ago. Until a follower has reported, this is the time since the node started. Only standbys export this metric."`
 }
 
 // Archive describes the node's uploads to the archive.
@@ -87,7 +87,7 @@ type Archive struct {
 type Memory struct {
 	UsedBytes      int64  `json:"used_bytes" metric:"memory_used_bytes" help:"Memory used by stored data."`
 	LimitBytes     int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for stored data, or 0 if there is no limit. This is the memory-limit setting, or a lower value if that setting does not fit in the memory budget."`
-	RefusedWrites  uint64 `json:"refused_writes_total" metric:"memory_refused_writes_total" help:"Number of writes rejected because the memory limit was reached."`
+	RejectedWrites uint64 `json:"refused_writes_total" metric:"memory_refused_writes_total" help:"Number of writes rejected because the memory limit was reached."`
 	PlainBytes     int64  `json:"plain_bytes" metric:"memory_plain_bytes" help:"Memory that the data would use without compression."`
 	Decompressions int64  `json:"decompressions_total" metric:"memory_decompressions_total" help:"Number of values and collection elements that were decompressed."`
 
@@ -122,8 +122,8 @@ type Log struct {
 	RecordBytes       uint64    `json:"record_bytes_total" metric:"log_record_bytes_total" help:"Total size of the records appended to the write-ahead log."`
 	Commits           uint64    `json:"commits_total" metric:"log_commits_total" help:"Number of record batches committed to the write-ahead log."`
 	WrittenBytes      uint64    `json:"written_bytes_total" metric:"log_written_bytes_total" help:"Bytes written to the write-ahead log's segment files."`
-	RefusedBusy       uint64    `json:"refused_busy_total" metric:"log_refused_writes_total reason=busy" help:"Number of writes rejected by the write-ahead log, by reason."`
-	RefusedNoSpace    uint64    `json:"refused_no_space_total" metric:"log_refused_writes_total reason=no_space"`
+	RejectedBusy      uint64    `json:"refused_busy_total" metric:"log_refused_writes_total reason=busy" help:"Number of writes rejected by the write-ahead log, by reason."`
+	RejectedNoSpace   uint64    `json:"refused_no_space_total" metric:"log_refused_writes_total reason=no_space"`
 	NoSpace           bool      `json:"no_space" metric:"log_no_space" help:"1 if writes are being rejected because the disk is full, otherwise 0."`
 	TruncatedSegments uint64    `json:"truncated_segments_total" metric:"log_truncated_segments_total" help:"Number of log segment files removed because snapshots cover their contents."`
 	Fsyncs            uint64    `json:"-"`

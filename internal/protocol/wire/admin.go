@@ -188,54 +188,54 @@ func (r *AdminRequest) Decode(body []byte) error {
 func (r *AdminRequest) check() error {
 	// Copy the fields that the operation allows. If the copy differs from r, then r has an extra
 	// field.
-	may := AdminRequest{Op: r.Op}
+	allowed := AdminRequest{Op: r.Op}
 	switch r.Op {
 	case AdminStatus, AdminSlow, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
 	case AdminConfirm:
-		may.Slots = r.Slots
-		may.Sync = r.Sync
+		allowed.Slots = r.Slots
+		allowed.Sync = r.Sync
 	case AdminDrain, AdminUndrain:
-		may.Node = r.Node
+		allowed.Node = r.Node
 	case AdminRemove:
-		may.Node = r.Node
-		may.Force = r.Force
+		allowed.Node = r.Node
+		allowed.Force = r.Force
 	case AdminTransfer, AdminSplit, AdminReplace:
-		may.Partition = r.Partition
+		allowed.Partition = r.Partition
 		if r.Op != AdminSplit {
-			may.Node = r.Node
+			allowed.Node = r.Node
 		}
 		if r.Op != AdminTransfer {
-			may.Force = r.Force
+			allowed.Force = r.Force
 		}
 		if r.Partition == nil || *r.Partition < 0 || *r.Partition >= maxPartitions {
 			return ErrAdminPartition
 		}
 	case AdminSettings:
-		may.Key = r.Key
-		may.Value = r.Value
+		allowed.Key = r.Key
+		allowed.Value = r.Value
 		if r.Key == "" && r.Value != "" {
 			return ErrAdminKey
 		}
 	case AdminUsers:
-		may.Document = r.Document
+		allowed.Document = r.Document
 		if r.Document == "" {
-			may.Seen = r.Seen
+			allowed.Seen = r.Seen
 		}
 	case AdminRestore:
-		may.Value = r.Value
-		may.VersionOffset = r.VersionOffset
+		allowed.Value = r.Value
+		allowed.VersionOffset = r.VersionOffset
 	case AdminStandby:
 		if r.Value == "on" || r.Value == "off" {
-			may.Value = r.Value
+			allowed.Value = r.Value
 		} else {
-			may.CompleteMs = r.CompleteMs
-			may.Problem = r.Problem
-			may.DifferingUsers = r.DifferingUsers
+			allowed.CompleteMs = r.CompleteMs
+			allowed.Problem = r.Problem
+			allowed.DifferingUsers = r.DifferingUsers
 		}
 	default:
 		return ErrAdminOp
 	}
-	if *r != may {
+	if *r != allowed {
 		return ErrAdminExtra
 	}
 	switch r.Op {
@@ -316,7 +316,7 @@ type NodeStatus struct {
 	Target        int   `json:"target_replicas"` // number of replicas that it should host
 
 	// Corrupt lists the partitions whose replica on this node is corrupt and will be replaced.
-	Damaged []int `json:"damaged,omitempty"`
+	Corrupt []int `json:"damaged,omitempty"`
 	// Unreachable lists the nodes that this node cannot reach, but that other nodes can.
 	Unreachable []string `json:"unreachable,omitempty"`
 	// OutOfMemory is set if the node's replicas have stopped accepting log entries because the
@@ -326,7 +326,7 @@ type NodeStatus struct {
 	DiskFails bool `json:"disk_fails,omitempty"`
 	// RejectsWrites explains why the node has been rejecting writes. It maps each cause, such as
 	// CauseMemory, to a message that describes the problem and its remedy.
-	RefusesWrites map[string]string `json:"refuses_writes,omitempty"`
+	RejectsWrites map[string]string `json:"refuses_writes,omitempty"`
 	// Halted lists the partitions whose replica on this node has halted because its log conflicts
 	// with the leader's. The meta group is listed as -1.
 	Halted []int `json:"halted,omitempty"`
@@ -334,14 +334,14 @@ type NodeStatus struct {
 	// power failure and has not caught up yet. WaitsFor covers the subset of these partitions that
 	// have no leader. It maps a node to the partitions that must see that node's log before they
 	// can proceed.
-	InDoubt  []int            `json:"in_doubt,omitempty"`
-	WaitsFor map[string][]int `json:"waits_for,omitempty"`
+	Recovering []int            `json:"in_doubt,omitempty"`
+	WaitsFor   map[string][]int `json:"waits_for,omitempty"`
 	// Loading lists the snapshots from other nodes that the node is currently loading. During
 	// startup, it instead holds a single element whose partition is LoadingAtStart.
 	Loading []LoadStatus `json:"loading,omitempty"`
 	// RolledBack lists the nodes that, according to this node, are running on an old copy of their
 	// data directory. The list may include this node itself.
-	SetBack []string `json:"set_back,omitempty"`
+	RolledBack []string `json:"set_back,omitempty"`
 	// NewerProtocol is the newest peer protocol version that the node supports. It is set only if
 	// the cluster is still using an older version (see ClusterStatus.PeerProtocol).
 	NewerProtocol int `json:"newer_protocol,omitempty"`
@@ -566,8 +566,8 @@ type AdminStandbyReply struct {
 // ChangeLogStatus describes how far back the data can be restored, using the change logs of the
 // nodes that responded.
 type ChangeLogStatus struct {
-	SinceMs int64 `json:"since_ms"`          // in Unix ms; 0 means since the cluster was created
-	Lacking []int `json:"lacking,omitempty"` // partitions whose current change log has no base snapshot
+	SinceMs     int64 `json:"since_ms"`          // in Unix ms; 0 means since the cluster was created
+	WithoutBase []int `json:"lacking,omitempty"` // partitions whose current change log has no base snapshot
 	// HeldMs and HeldUntilMs are set while an undo prevents the change log from being trimmed.
 	// HeldMs is the undo's target time, and HeldUntilMs is the time at which the hold expires, both
 	// in Unix ms.

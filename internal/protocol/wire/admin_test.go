@@ -13,7 +13,7 @@ import (
 
 const someNode = "00112233445566778899aabbccddeeff"
 
-func TestAdminRequests_HaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
+func TestAdminRequests_RequireExactlyTheFieldsOfTheirOperation(t *testing.T) {
 	for _, c := range []struct {
 		body string
 		want *Error
@@ -61,7 +61,7 @@ func TestAdminRequests_HaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
 	}
 }
 
-func TestAdminRequests_DecodeToWhatWasEncoded(t *testing.T) {
+func TestAdminRequests_RoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		r := AdminRequest{Op: rapid.SampledFrom(AdminOps()).Draw(t, "op")}
 		switch r.Op {
@@ -87,7 +87,7 @@ func TestAdminRequests_DecodeToWhatWasEncoded(t *testing.T) {
 	})
 }
 
-func TestStatus_SurvivesJSON(t *testing.T) {
+func TestStatus_RoundTripsThroughJSON(t *testing.T) {
 	s := ClusterStatus{ClusterID: someNode, Node: someNode, Epoch: 7, Replicas: 3,
 		Meta:       MetaStatus{Leader: someNode, Term: 2, Voters: []string{someNode}},
 		Nodes:      []NodeStatus{{ID: someNode, Addr: "127.0.0.1:8342", State: NodeActive, Capacity: 1, Leads: 1, Replicas: 1}},

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAdminReplyWithoutKeys_KeepsAllButThePatterns(t *testing.T) {
+func TestAdminReplyWithoutKeys_RemovesOnlyKeyPatterns(t *testing.T) {
 	const reply = `{"epoch":7,"transactions":{"crossings":[` +
 		`{"request":"MSET","writes":3,"keys":["salary:*"],"tagged":["{salary}:*"]}]}}`
 	got, err := AdminReplyWithoutKeys([]byte(`{"op":"status"}`), []byte(reply))

@@ -82,7 +82,7 @@ func hotPath(buf []byte, lim *Limits) int {
 	return sum
 }
 
-func TestHotPath_AllocatesNothing(t *testing.T) {
+func TestHotPath_DoesNotAllocate(t *testing.T) {
 	lim := DefaultLimits()
 	buf := make([]byte, 0, 1024)
 	if hotPath(buf, &lim) < 0 {
@@ -93,7 +93,7 @@ func TestHotPath_AllocatesNothing(t *testing.T) {
 	}
 }
 
-func TestDecode_RefusingAllocatesNothing(t *testing.T) {
+func TestDecode_ErrorsDoNotAllocate(t *testing.T) {
 	lim := DefaultLimits()
 	n := testing.AllocsPerRun(100, func() {
 		var p PutBody

@@ -9,8 +9,8 @@ type BackupBody struct {
 	// it. In a BackupAll request, it is the token of an earlier backup to abandon, or 0.
 	Token uint64 `json:"token,omitempty"`
 
-	Offset uint64 `json:"offset,omitempty"` // position in the snapshot file; requires a token
-	Most   uint32 `json:"most,omitempty"`   // maximum bytes to return; 0 lets the server choose
+	Offset   uint64 `json:"offset,omitempty"` // position in the snapshot file; requires a token
+	MaxBytes uint32 `json:"most,omitempty"`   // maximum bytes to return; 0 lets the server choose
 }
 
 // Append appends the encoded body to dst.

@@ -206,7 +206,7 @@ func (e *ExpireBody) Decode(flags uint8, body []byte, lim *Limits) error {
 // so that the request can be routed. It does not validate the body, and the key aliases it. KeyOf
 // returns nil for any other operation, or if the body is too short.
 func KeyOf(op Op, opFlags uint8, body []byte) []byte {
-	var before uint64
+	var keyStart uint64
 	keyLen := uint64(len(body))
 	switch op {
 	case OpGet, OpPersist:
@@ -214,31 +214,31 @@ func KeyOf(op Op, opFlags uint8, body []byte) []byte {
 		if len(body) < 4 {
 			return nil
 		}
-		before = 4
+		keyStart = 4
 		keyLen = uint64(le.Uint32(body))
 		fallthrough
 	case OpDelete:
 		if opFlags&WriteIfVersion != 0 {
-			before += 8
+			keyStart += 8
 		}
 	case OpIncrement:
-		before = 8
+		keyStart = 8
 	case OpExpire:
 	default:
 		return nil
 	}
 	mayHaveExpiry := op == OpPut || op == OpIncrement || op == OpExpire
 	if mayHaveExpiry && opFlags&(WriteTTL|WriteExpireAt) != 0 {
-		before += 8
+		keyStart += 8
 	}
 	size := uint64(len(body))
 	if op != OpPut {
-		keyLen = max(size, before) - before
+		keyLen = max(size, keyStart) - keyStart
 	}
-	if before+keyLen > size {
+	if keyStart+keyLen > size {
 		return nil
 	}
-	return body[before : before+keyLen : before+keyLen]
+	return body[keyStart : keyStart+keyLen : keyStart+keyLen]
 }
 
 // AppendInt appends the body of an INCREMENT or COUNT reply to dst.

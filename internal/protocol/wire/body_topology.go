@@ -86,7 +86,7 @@ func (t *Topology) Append(dst []byte) []byte {
 	for _, p := range t.Partitions {
 		dst = appendFields(dst, p.Leader, byte(len(p.Replicas)), p.Replicas)
 	}
-	return t.appendLater(dst)
+	return t.appendExtensions(dst)
 }
 
 // roleStandby is the byte that ends the encoded topology of a standby.
@@ -94,7 +94,7 @@ const roleStandby = 1
 
 // appendExtensions appends the fields that were added to the protocol later: node states, terms,
 // first slots and the standby role. Trailing fields that contain only zeros are omitted.
-func (t *Topology) appendLater(dst []byte) []byte {
+func (t *Topology) appendExtensions(dst []byte) []byte {
 	states := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.State != 0 })
 	terms := slices.ContainsFunc(t.Partitions, func(p TopologyPartition) bool { return p.Term != 0 })
 	more := len(t.Firsts) > 0 || t.Standby
@@ -143,12 +143,12 @@ func (t *Topology) Decode(b []byte) error {
 			return ErrBadTopology
 		}
 	}
-	t.decodeLater(r)
+	t.decodeExtensions(r)
 	return r.err
 }
 
 // decodeExtensions parses the fields written by appendExtensions.
-func (t *Topology) decodeLater(r *fieldReader) {
+func (t *Topology) decodeExtensions(r *fieldReader) {
 	if r.more() {
 		for i := range t.Nodes {
 			r.read(&t.Nodes[i].State)

@@ -34,15 +34,15 @@ type WatchBody struct {
 }
 
 const (
-	placeBytes     = 8 + 4
-	watchBodyFixed = 4 + 4 + placeBytes + 4
+	positionBytes  = 8 + 4
+	watchBodyFixed = 4 + 4 + positionBytes + 4
 )
 
-func appendPlace(dst []byte, p WatchPosition) []byte {
+func appendPosition(dst []byte, p WatchPosition) []byte {
 	return le.AppendUint32(le.AppendUint64(dst, p.Index), p.Seen)
 }
 
-func placeAt(b []byte) WatchPosition {
+func decodePosition(b []byte) WatchPosition {
 	return WatchPosition{Index: le.Uint64(b), Seen: le.Uint32(b[8:])}
 }
 
@@ -50,7 +50,7 @@ func placeAt(b []byte) WatchPosition {
 func (w *WatchBody) Append(dst []byte) []byte {
 	dst = le.AppendUint32(dst, w.Partition)
 	dst = le.AppendUint32(dst, w.WaitMs)
-	dst = le.AppendUint32(appendPlace(dst, w.From), w.Timeline)
+	dst = le.AppendUint32(appendPosition(dst, w.From), w.Timeline)
 	return append(dst, w.Key...)
 }
 
@@ -61,8 +61,8 @@ func (w *WatchBody) Decode(body []byte, lim *Limits) error {
 	}
 	w.Partition = le.Uint32(body)
 	w.WaitMs = le.Uint32(body[4:])
-	w.From = placeAt(body[8:])
-	w.Timeline = le.Uint32(body[8+placeBytes:])
+	w.From = decodePosition(body[8:])
+	w.Timeline = le.Uint32(body[8+positionBytes:])
 	w.Key = body[watchBodyFixed:]
 	return CheckKey(w.Key, lim)
 }
@@ -124,7 +124,7 @@ func (c *Change) Append(dst []byte) []byte {
 	if c.OldCut {
 		flags |= changeOldCut
 	}
-	dst = appendPlace(append(dst, byte(c.Type), c.Kind, flags), c.At)
+	dst = appendPosition(append(dst, byte(c.Type), c.Kind, flags), c.At)
 	dst = le.AppendUint64(le.AppendUint64(dst, c.Previous), c.ExpireAt)
 	dst = le.AppendUint32(dst, uint32(len(c.Key)))
 	dst = le.AppendUint32(dst, uint32(len(c.Value)))
@@ -139,7 +139,7 @@ func (c *Change) Decode(b []byte) (rest []byte, err error) {
 	}
 	*c = Change{
 		Type: ChangeType(b[0]), Kind: b[1], ValueCut: b[2]&changeValueCut != 0, OldCut: b[2]&changeOldCut != 0,
-		At: placeAt(b[3:]), Previous: le.Uint64(b[15:]), ExpireAt: le.Uint64(b[23:]),
+		At: decodePosition(b[3:]), Previous: le.Uint64(b[15:]), ExpireAt: le.Uint64(b[23:]),
 	}
 	key := uint64(le.Uint32(b[31:]))
 	value := uint64(le.Uint32(b[35:]))
@@ -159,7 +159,7 @@ func (c *Change) Decode(b []byte) (rest []byte, err error) {
 // AppendWatchReply appends the body of a WATCH reply to dst. Each element of changes must be an
 // encoded Change.
 func AppendWatchReply(dst []byte, next WatchPosition, changes [][]byte) []byte {
-	dst = appendPlace(dst, next)
+	dst = appendPosition(dst, next)
 	for _, c := range changes {
 		dst = append(dst, c...)
 	}
@@ -169,8 +169,8 @@ func AppendWatchReply(dst []byte, next WatchPosition, changes [][]byte) []byte {
 // DecodeWatchReply parses the body of a WATCH reply. It returns the position to continue from and
 // the concatenated changes, which the caller can parse with Change.Decode.
 func DecodeWatchReply(body []byte) (next WatchPosition, changes []byte, err error) {
-	if len(body) < placeBytes {
+	if len(body) < positionBytes {
 		return next, nil, ErrTruncated
 	}
-	return placeAt(body), body[placeBytes:], nil
+	return decodePosition(body), body[positionBytes:], nil
 }

@@ -18,9 +18,9 @@ func seed(f *testing.F) {
 		data, _ := hex.DecodeString(v.Hex)
 		f.Add(data)
 	}
-	var refusals []refusal
-	readVectors(f, "refusals.json", &refusals)
-	for _, v := range refusals {
+	var rejections []rejection
+	readVectors(f, "refusals.json", &rejections)
+	for _, v := range rejections {
 		data, _ := hex.DecodeString(v.Hex)
 		f.Add(data)
 	}

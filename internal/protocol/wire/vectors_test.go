@@ -560,18 +560,18 @@ func (v *vector) decoded(t *testing.T, data []byte) (got vector) {
 }
 
 // rejection is a test vector for an invalid request that a server must reject.
-type refusal struct {
+type rejection struct {
 	Name   string `json:"name"`
 	Hex    string `json:"hex"`
 	Status string `json:"status"` // expected status of the reply
 	Closes bool   `json:"closes"` // whether the server must close the connection
 }
 
-func TestVectors_RefusalsGetTheirStatus(t *testing.T) {
-	var refusals []refusal
-	readVectors(t, "refusals.json", &refusals)
+func TestVectors_InvalidRequestsFailWithTheExpectedStatus(t *testing.T) {
+	var rejections []rejection
+	readVectors(t, "refusals.json", &rejections)
 	lim := DefaultLimits()
-	for _, v := range refusals {
+	for _, v := range rejections {
 		t.Run(v.Name, func(t *testing.T) {
 			data, err := hex.DecodeString(v.Hex)
 			if err != nil {

@@ -35,7 +35,7 @@ func TestStatusTable_IsSortedAndComplete(t *testing.T) {
 	}
 }
 
-func TestUnknownStatus_PromisesNothing(t *testing.T) {
+func TestUnknownStatus_IsTreatedAsAnUnknownOutcome(t *testing.T) {
 	s := Status(999)
 	if s.Name() != "STATUS_999" || s.Retry() != RetryUnknown || s.RESPCode() != "ERR" {
 		t.Fatalf("Status(999).Info() = %+v, want STATUS_999, RetryUnknown and ERR", s.Info())
@@ -63,7 +63,7 @@ func opMarkdown() string {
 		strings.Join(byWrites[false], ", "), strings.Join(byWrites[true], ", "))
 }
 
-func TestDocs_ShowTheTablesOfTheCode(t *testing.T) {
+func TestDocs_TablesMatchTheCode(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/protocol.md")
 	if err != nil {
 		t.Fatal(err)
@@ -121,7 +121,7 @@ func quotedBytes(page string) (messages []string) {
 	return messages
 }
 
-func TestParseFrame_WaitsForEveryByte(t *testing.T) {
+func TestParseFrame_WaitsForTheCompleteFrame(t *testing.T) {
 	whole := AppendReply(nil, 1, OK, 2, []byte("value"))
 	for i := range whole {
 		frame, n, err := ParseFrame(whole[:i], 1<<20)
@@ -146,7 +146,7 @@ func TestParseFrame_WaitsForEveryByte(t *testing.T) {
 	}
 }
 
-func TestParseHello_JudgesTheFirstByteAlone(t *testing.T) {
+func TestParseHello_RejectsAWrongMagicByteImmediately(t *testing.T) {
 	for _, first := range []string{"*", "P", "\x16", "\xd6X"} {
 		if _, _, err := ParseHello([]byte(first)); err != ErrMagic {
 			t.Errorf("ParseHello(%q) returned %v, want ErrMagic", first, err)
@@ -167,7 +167,7 @@ func TestParseHello_JudgesTheFirstByteAlone(t *testing.T) {
 
 // Both hello decoders must ignore trailing bytes, so that later versions can add fields. They must
 // reject a truncated hello, unless it is missing only the server's optional time field.
-func TestHello_IgnoresWhatLaterVersionsAdd(t *testing.T) {
+func TestHello_IgnoresUnknownTrailingFields(t *testing.T) {
 	c := ClientHello{MinVersion: 1, MaxVersion: 9, Auth: AuthPassword, Username: "u", Password: "p", ClientName: "n"}
 	payload, _, _ := ParseHello(c.Append(nil))
 	var got ClientHello
@@ -207,7 +207,7 @@ func TestNegotiate_PicksACommonVersion(t *testing.T) {
 	}
 }
 
-func TestHello_StringsAreCutNotRefused(t *testing.T) {
+func TestHello_TruncatesLongStrings(t *testing.T) {
 	h := ClientHello{MinVersion: 1, MaxVersion: 1, ClientName: strings.Repeat("x", 5000)}
 	payload, _, err := ParseHello(h.Append(nil))
 	if err != nil {
@@ -248,7 +248,7 @@ func TestLimits_AreInclusive(t *testing.T) {
 	}
 }
 
-func TestUnknownKind_OfReplyIsNoError(t *testing.T) {
+func TestUnknownKind_DecodesWithoutError(t *testing.T) {
 	r := Response{Kind: 9, Flags: 0xFF, ID: 5, Body: []byte("later")}
 	var got Response
 	frame := []byte{9, 0xFF, 0, 0, 5, 0, 0, 0, 'l'}
@@ -266,7 +266,7 @@ func TestDecodeError_KeepsTheRequestID(t *testing.T) {
 	}
 }
 
-func TestStatus_FollowsFromTheError(t *testing.T) {
+func TestStatus_IsDerivedFromTheError(t *testing.T) {
 	if StatusOf(nil) != OK || StatusOf(errors.New("x")) != Internal || StatusOf(fmt.Errorf("in batch: %w", ErrKeyTooLarge)) != TooLarge {
 		t.Fatal("want StatusOf to map nil to OK, a plain error to Internal, and a wrapped *Error to its status")
 	}
@@ -374,7 +374,7 @@ func TestReplyHeaders_RoundTrip(t *testing.T) {
 	})
 }
 
-func TestNotLeader_SaysWhereToGo(t *testing.T) {
+func TestNotLeader_CarriesTheLeaderAndEpoch(t *testing.T) {
 	for _, c := range []struct {
 		leader string
 		epoch  uint64
@@ -399,7 +399,7 @@ func TestNotLeader_SaysWhereToGo(t *testing.T) {
 
 // A topology may end before its node states, terms or first slots, which then take their default
 // values. It must not end in the middle of one of these sections.
-func TestTopology_WithoutLaterFieldsMeansAllActive(t *testing.T) {
+func TestTopology_MissingExtensionsUseDefaults(t *testing.T) {
 	full := Topology{Epoch: 3, Nodes: []TopologyNode{{ID: "a", State: StateDown}, {ID: "b"}},
 		Partitions: []TopologyPartition{{Leader: 1, Replicas: []uint16{0, 1}, Term: 9}}, Firsts: []uint16{5}}
 	encoded := full.Append(nil)
@@ -419,7 +419,7 @@ func TestTopology_WithoutLaterFieldsMeansAllActive(t *testing.T) {
 	}
 }
 
-func TestCommands_ThatReadDoNotWrite(t *testing.T) {
+func TestCommands_MarkedAsReadsAreNotWrites(t *testing.T) {
 	for _, c := range []struct {
 		r    Request
 		want bool
@@ -465,7 +465,7 @@ func TestWriteBodies_RoundTrip(t *testing.T) {
 	})
 }
 
-func TestKeyOf_FindsTheKeyThatTheDecodersFind(t *testing.T) {
+func TestKeyOf_AgreesWithTheBodyDecoders(t *testing.T) {
 	lim := DefaultLimits()
 	property.Check(t, func(t *rapid.T) {
 		op := rapid.SampledFrom([]Op{OpGet, OpPersist, OpPut, OpDelete, OpIncrement, OpExpire}).Draw(t, "op")
@@ -493,7 +493,7 @@ func TestKeyOf_FindsTheKeyThatTheDecodersFind(t *testing.T) {
 	}
 }
 
-func TestTopology_NamesAStandbyWithAndWithoutFirstSlots(t *testing.T) {
+func TestTopology_StandbyFlagRoundTripsWithAndWithoutFirstSlots(t *testing.T) {
 	for _, firsts := range [][]uint16{nil, {1}} {
 		want := Topology{Nodes: []TopologyNode{{ID: "a"}}, Partitions: []TopologyPartition{{Replicas: []uint16{0}}},
 			Firsts: firsts, Standby: true}

@@ -20,7 +20,7 @@ type Index struct {
 	Aliases []string
 }
 
-var errDamaged = resp.Errf("the search index definitions are corrupt: an administrator must delete the key %s",
+var errCorrupt = resp.Errf("the search index definitions are corrupt: an administrator must delete the key %s",
 	database.IndexKeyName)
 
 // Decode parses a value that starts with database.DefinitionsMark. A nil value decodes to an empty
@@ -32,7 +32,7 @@ func Decode(value []byte) (Set, error) {
 		set = append(set, Index{Name: string(r.Bytes()), Args: r.Strings(), Aliases: r.Strings()})
 	}
 	if r.Failed {
-		return nil, errDamaged
+		return nil, errCorrupt
 	}
 	return set, nil
 }

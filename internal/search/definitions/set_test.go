@@ -39,7 +39,7 @@ func describe(set Set) string {
 	return strings.Join(all, "; ")
 }
 
-func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
+func TestChange_MatchesRedis(t *testing.T) {
 	hidden := Index{Name: "hidden", Args: strings.Fields("PREFIX 1 secret: SCHEMA n TAG"), Aliases: []string{"h"}}
 	value := Set{hidden}.Encode()
 	for _, step := range []struct{ line, wantError string }{
@@ -83,7 +83,7 @@ func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
 	}
 }
 
-func TestChange_StoresOnlyWhatEveryReleaseUnderstands(t *testing.T) {
+func TestChange_StoresBackwardCompatibleArguments(t *testing.T) {
 	var value []byte
 	for _, line := range []string{
 		"ft.create h temporary 60 PREFIX 2 TEMPORARY 1 INDEXALL enable SCHEMA $t TEXT INDEXALL TAG",
@@ -103,7 +103,7 @@ func TestChange_StoresOnlyWhatEveryReleaseUnderstands(t *testing.T) {
 	}
 }
 
-func TestEncode_KeepsItsFormat(t *testing.T) {
+func TestEncode_FormatIsStable(t *testing.T) {
 	const want = "\x00\xffVegaDB index definitions\x9d\x3c\xe1\x57\x01" + "\x03idx\x02\x06SCHEMA\x00\x01\x02al"
 	got := Set{{Name: "idx", Args: []string{"SCHEMA", ""}, Aliases: []string{"al"}}}.Encode()
 	if string(got) != want {

@@ -107,8 +107,8 @@ func New(s *schema.Schema) *Index {
 // An index can be thousands of times larger than the documents in it, so the caller must specify
 // how many bytes are available. If the values read and the memory added exceed that amount, Set
 // removes the key from the index and returns false.
-func (x *Index) Set(key string, slot int, d Document, room int64) bool {
-	x.forgetFailure(key)
+func (x *Index) Set(key string, slot int, d Document, available int64) bool {
+	x.clearFailure(key)
 	doc, found := x.ids[key]
 	if !found {
 		doc = x.docs.allocate()
@@ -120,7 +120,7 @@ func (x *Index) Set(key string, slot int, d Document, room int64) bool {
 	}
 	// An invalid document is first added like any other and then deleted, which also removes any
 	// terms that it introduced.
-	reason, fits := x.reader.read(doc, d, room)
+	reason, fits := x.reader.read(doc, d, available)
 	x.peak = max(x.peak, x.bytes)
 	if !fits || reason != "" {
 		x.Delete(key)
@@ -138,7 +138,7 @@ func (x *Index) sizeOf(key string) int { return documentBytes + len(key) + field
 
 // Delete removes the document stored under key, if any.
 func (x *Index) Delete(key string) {
-	x.forgetFailure(key)
+	x.clearFailure(key)
 	doc, found := x.ids[key]
 	if !found {
 		return
@@ -151,7 +151,7 @@ func (x *Index) Delete(key string) {
 	delete(x.ids, key)
 }
 
-func (x *Index) forgetFailure(key string) {
+func (x *Index) clearFailure(key string) {
 	if f, found := x.failures[key]; found {
 		x.bytes -= documentBytes + len(key) + len(f.reason)
 		delete(x.failures, key)

@@ -87,7 +87,7 @@ func wantKeys(t tester, x *Index, text, want string) {
 	}
 }
 
-func TestStems_FollowTheWordsThatExist(t *testing.T) {
+func TestStems_AreUpdatedWhenDocumentsChange(t *testing.T) {
 	x := newIndex(t, "SCHEMA t TEXT code TEXT NOSTEM")
 	x.Set("a", 0, hash{"t": "running"}, math.MaxInt64)
 	x.Set("b", 0, hash{"t": "runs"}, math.MaxInt64)
@@ -100,7 +100,7 @@ func TestStems_FollowTheWordsThatExist(t *testing.T) {
 	wantKeys(t, x, "walked", "a")
 }
 
-func TestJSON_IndexesArraysAndLeavesOutUnfitDocuments(t *testing.T) {
+func TestJSON_IndexesArraysAndOmitsInvalidDocuments(t *testing.T) {
 	x := newIndex(t, "ON JSON SCHEMA $.t AS t TEXT $.g AS g TAG INDEXMISSING $.n AS n NUMERIC")
 	array := []Value{{Array, nil}}
 	x.Set("arrays", 0, jsonPaths{
@@ -208,7 +208,7 @@ var corpusQueries = map[string]string{
 	"not":    "-@section:{s3}",
 }
 
-func TestSpend_EndsEveryKindOfSearch(t *testing.T) {
+func TestSpend_AbortsEveryKindOfSearch(t *testing.T) {
 	x := indexOf(t, corpus(3000))
 	limit := errors.New("too much work")
 	for name, text := range corpusQueries {
@@ -306,8 +306,8 @@ func TestBytes_IsCloseToTheHeap(t *testing.T) {
 
 // Each document expands to more than 1 MiB in the index in a different way. Set must stop early,
 // leave the index unchanged, and succeed once enough memory is available.
-func TestSet_GivesUpOnADocumentThatNeedsMoreThanItsRoom(t *testing.T) {
-	const room = 1 << 20
+func TestSet_RejectsADocumentThatExceedsAvailableMemory(t *testing.T) {
+	const available = 1 << 20
 	var distinct strings.Builder
 	for i := range 10_000 {
 		fmt.Fprintf(&distinct, "w%d,", i)
@@ -331,15 +331,15 @@ func TestSet_GivesUpOnADocumentThatNeedsMoreThanItsRoom(t *testing.T) {
 		},
 	} {
 		x := newIndex(t, c.definition)
-		x.Set("other", 0, hash{}, room)
+		x.Set("other", 0, hash{}, available)
 		before := x.Summary(nil)
-		fits := x.Set("large", 0, c.document, room)
+		fits := x.Set("large", 0, c.document, available)
 		after := x.Summary(nil)
-		if fits || x.Len() != 1 || after.Records != before.Records || after.Failures != 0 || x.peak > 2*room {
+		if fits || x.Len() != 1 || after.Records != before.Records || after.Failures != 0 || x.peak > 2*available {
 			t.Errorf("%s: Set returned %v, peaked at %d bytes and left %+v, want false, about %d bytes and %+v",
-				c.name, fits, x.peak, after, room, before)
+				c.name, fits, x.peak, after, available, before)
 		}
-		if !x.Set("large", 0, c.document, 100*room) || !x.Has("large") {
+		if !x.Set("large", 0, c.document, 100*available) || !x.Has("large") {
 			t.Errorf("%s: Set did not add the document even though enough memory was available", c.name)
 		}
 	}

@@ -75,11 +75,11 @@ func randomHash(random *rand.Rand) hash {
 type model struct {
 	hashes     map[string]hash
 	meanLength float64
-	having     map[string]float64 // number of documents that contain each word or "{tag}"
+	docCounts  map[string]float64 // number of documents that contain each word or "{tag}"
 }
 
 func newModel(hashes map[string]hash) model {
-	m := model{hashes: hashes, having: map[string]float64{}}
+	m := model{hashes: hashes, docCounts: map[string]float64{}}
 	for _, h := range hashes {
 		m.meanLength += h.length() / float64(len(hashes))
 		terms := h.words("t|u")
@@ -88,14 +88,14 @@ func newModel(hashes map[string]hash) model {
 		}
 		slices.Sort(terms)
 		for _, term := range slices.Compact(terms) {
-			m.having[term]++
+			m.docCounts[term]++
 		}
 	}
 	return m
 }
 
 func (m model) bm25(h hash, term string, frequency float64) float64 {
-	idf := math.Log(1 + (float64(len(m.hashes))-m.having[term]+0.5)/(m.having[term]+0.5))
+	idf := math.Log(1 + (float64(len(m.hashes))-m.docCounts[term]+0.5)/(m.docCounts[term]+0.5))
 	return idf * frequency * 2.2 / (frequency + 1.2*(0.25+0.75*h.length()/m.meanLength))
 }
 

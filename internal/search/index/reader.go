@@ -17,10 +17,10 @@ type reader struct {
 	visit func(Value) // the add method, bound once
 
 	// These fields describe the current document.
-	sequence []uint32
-	length   int
-	failure  string
-	room     int64 // in bytes; once negative, further values are skipped
+	sequence  []uint32
+	length    int
+	failure   string
+	available int64 // in bytes; once negative, further values are skipped
 
 	// These fields describe the current schema field.
 	field      *schema.Field
@@ -44,9 +44,9 @@ func (r *reader) init(x *Index) {
 //
 // If the document contains an invalid value, failure describes the problem. If it needs more than
 // the available bytes, fits is false and the document has been only partially indexed.
-func (r *reader) read(doc uint32, d Document, room int64) (failure string, fits bool) {
+func (r *reader) read(doc uint32, d Document, available int64) (failure string, fits bool) {
 	x := r.x
-	r.room = room
+	r.available = available
 	r.sequence = r.sequence[:0]
 	r.length = 0
 	r.failure = ""
@@ -67,7 +67,7 @@ func (r *reader) read(doc uint32, d Document, room int64) (failure string, fits 
 		})
 	}
 	failure = r.failure
-	fits = r.room >= 0
+	fits = r.available >= 0
 	const maxKept = 1 << 16
 	if cap(r.sequence)+cap(r.numbers)+cap(r.sortValue)+cap(r.folded) > maxKept {
 		r.init(x)
@@ -77,8 +77,8 @@ func (r *reader) read(doc uint32, d Document, room int64) (failure string, fits 
 
 // take deducts bytes from the available memory and reports whether they fit.
 func (r *reader) take(bytes int) bool {
-	r.room -= int64(bytes)
-	return r.room >= 0
+	r.available -= int64(bytes)
+	return r.available >= 0
 }
 
 func (r *reader) readField(f *schema.Field, d Document) {
@@ -90,7 +90,7 @@ func (r *reader) readField(f *schema.Field, d Document) {
 	r.numbers = r.numbers[:0]
 	r.vectors = nil
 	isStored := !f.NoIndex || f.Sortable
-	if d == nil || !isStored || r.room < 0 {
+	if d == nil || !isStored || r.available < 0 {
 		return
 	}
 	d.Values(f.Path, r.visit)
@@ -170,7 +170,7 @@ func (r *reader) addTerm(d *dictionary, text []byte) {
 }
 
 // recordSortValue saves value as the sort value if the field is sortable and does not have one yet.
-func (r *reader) noteSortValue(value []byte, fold bool) {
+func (r *reader) recordSortValue(value []byte, fold bool) {
 	switch {
 	case !r.field.Sortable || len(r.sortValue) > 0:
 	case fold && !r.field.Unnormalized:
@@ -181,7 +181,7 @@ func (r *reader) noteSortValue(value []byte, fold bool) {
 }
 
 func (r *reader) addText(text []byte) {
-	r.noteSortValue(text, true)
+	r.recordSortValue(text, true)
 	if r.field.NoIndex {
 		return
 	}
@@ -203,7 +203,7 @@ func weightOf(f *schema.Field) int { return max(1, int(f.Weight)) }
 
 func (r *reader) addTags(text []byte) {
 	f := r.field
-	r.noteSortValue(text, !f.CaseSensitive && !r.x.schema.JSON)
+	r.recordSortValue(text, !f.CaseSensitive && !r.x.schema.JSON)
 	r.addMarker()
 	for more := true; more; {
 		tag := text

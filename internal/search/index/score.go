@@ -27,9 +27,9 @@ type scorer struct {
 	scored        roaring.Bitmap // documents already scored for the current pattern or fuzzy word
 
 	// These fields describe the current term. The slices are reused between terms.
-	having []uint32 // the documents to score
-	usages []usage  // parallel to termDocs
-	listed []uint32 // the subset of termDocs that is in the current posting list
+	termDocs []uint32 // the documents to score
+	usages   []usage  // parallel to termDocs
+	listed   []uint32 // the subset of termDocs that is in the current posting list
 }
 
 // usage describes the occurrences of a term in a document.
@@ -95,13 +95,13 @@ func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *qu
 	if docs.IsEmpty() || !s.Work(size(docs)) {
 		return
 	}
-	s.having = toSlice(s.having, docs)
+	s.termDocs = toSlice(s.termDocs, docs)
 	if words != nil {
 		s.readUsages(docs, words, newFieldSet(n.Fields))
 	}
 	isExpanded := n.Op == query.Pattern || n.Op == query.Fuzzy
 	at := 0
-	for i, doc := range s.having {
+	for i, doc := range s.termDocs {
 		u := usage{frequency: 1, inFields: true}
 		if words != nil {
 			u = s.usages[i]
@@ -119,7 +119,7 @@ func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *qu
 // readUsages fills s.usages by summing the posting lists of words. The docs bitmap must contain the
 // same documents as s.termDocs.
 func (s *scorer) readUsages(docs *roaring.Bitmap, words []uint32, fields *fieldSet) {
-	s.usages = append(s.usages[:0], make([]usage, len(s.having))...)
+	s.usages = append(s.usages[:0], make([]usage, len(s.termDocs))...)
 	usageOf := func(list listID) usage {
 		weight := weightOf(&s.x.schema.Fields[list.field()])
 		return usage{weight * list.occurrences(), fields.has(list.field())}
@@ -127,7 +127,7 @@ func (s *scorer) readUsages(docs *roaring.Bitmap, words []uint32, fields *fieldS
 	for _, id := range words {
 		t := &s.x.terms.items[id]
 		for _, entry := range t.short {
-			if at, found := slices.BinarySearch(s.having, entry.doc()); found {
+			if at, found := slices.BinarySearch(s.termDocs, entry.doc()); found {
 				s.usages[at].add(usageOf(entry.list()))
 			}
 		}
@@ -140,7 +140,7 @@ func (s *scorer) readUsages(docs *roaring.Bitmap, words []uint32, fields *fieldS
 			u := usageOf(list.id)
 			at := 0
 			for _, doc := range s.listed {
-				at = gallop(s.having, at, doc)
+				at = gallop(s.termDocs, at, doc)
 				s.usages[at].add(u)
 			}
 		}

@@ -69,7 +69,7 @@ func (x *Index) replaceSequence(doc uint32, sequence []uint32) {
 	x.countTerms(old, func(id uint32, _ int) {
 		x.records--
 		if x.terms.items[id].isEmpty() {
-			x.forget(id)
+			x.removeTerm(id)
 		}
 	})
 }

@@ -67,7 +67,7 @@ func (x *Index) share(d *dictionary, text []byte) string {
 }
 
 // removeTerm deletes a term that no longer occurs in any document.
-func (x *Index) forget(id uint32) {
+func (x *Index) removeTerm(id uint32) {
 	t := &x.terms.items[id]
 	if stem, ok := x.stemOf(t); ok {
 		x.stems[stem] = without(x.stems[stem], id)

@@ -123,7 +123,7 @@ func TestParse_CompilesWildcardsAndTheirEscapes(t *testing.T) {
 	}
 }
 
-var mistakes = []struct {
+var invalidQueries = []struct {
 	text   string
 	offset int
 	reason string
@@ -148,9 +148,9 @@ var mistakes = []struct {
 	{strings.Repeat("-", 1<<16), MaxDepth, "nested too deeply"},
 }
 
-func TestParse_ErrorsNameTheirPosition(t *testing.T) {
+func TestParse_ErrorsIncludeTheOffset(t *testing.T) {
 	s := testSchema(t)
-	for _, c := range mistakes {
+	for _, c := range invalidQueries {
 		_, err := Parse(c.text, s, Options{Dialect: 2, Params: params})
 		start := fmt.Sprintf("Syntax error at offset %d ", c.offset)
 		if err == nil || !strings.HasPrefix(err.Error(), start) || !strings.Contains(err.Error(), c.reason) {
@@ -183,7 +183,7 @@ func FuzzParse(f *testing.F) {
 		f.Add(c.text, 1)
 		f.Add(c.text, 2)
 	}
-	for _, c := range mistakes {
+	for _, c := range invalidQueries {
 		f.Add(c.text[:min(len(c.text), 200)], 2)
 	}
 	s := testSchema(f)

@@ -13,7 +13,7 @@ import (
 
 var (
 	infinity      = math.Inf(1)
-	metresPerUnit = map[string]float64{"M": 1, "KM": 1000, "MI": 1609.34, "FT": 0.3048}
+	metersPerUnit = map[string]float64{"M": 1, "KM": 1000, "MI": 1609.34, "FT": 0.3048}
 )
 
 // bracketClause builds the node for a clause of the form "@field:[…]" from the items in list. If
@@ -33,7 +33,7 @@ func (p *parser) bracketClause(start int, f *schema.Field, list []string) *Node 
 		n.Area = &geohash.Area{
 			Lon:    items.Float("the longitude", -geohash.MaxLon, geohash.MaxLon),
 			Lat:    items.Float("the latitude", -geohash.MaxLat, geohash.MaxLat),
-			Radius: items.Float("the radius", 0, math.MaxFloat32) * metresPerUnit[items.Keyword("the unit")],
+			Radius: items.Float("the radius", 0, math.MaxFloat32) * metersPerUnit[items.Keyword("the unit")],
 		}
 		if n.Area.Radius == 0 {
 			items.Failf("expected a radius above 0, and one of the units m, km, mi or ft")

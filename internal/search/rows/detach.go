@@ -89,11 +89,11 @@ func (e *execution) indexedText(f *schema.Field) (string, bool) {
 // If noTextMissing is true, the caller guarantees that no document has a value in any TEXT field
 // that the index is missing. A word that is searched for in several fields then requires only the
 // first of them.
-func (r *Request) FieldsNeeded(lacksNoText bool) (count int) {
+func (r *Request) FieldsNeeded(noTextMissing bool) (count int) {
 	switch r.command {
 	case Hybrid:
 		sides := r.sides()
-		return max(sides[0].FieldsNeeded(lacksNoText), sides[1].FieldsNeeded(lacksNoText))
+		return max(sides[0].FieldsNeeded(noTextMissing), sides[1].FieldsNeeded(noTextMissing))
 	case TagValues:
 		return r.tags.Number + 1
 	}
@@ -105,7 +105,7 @@ func (r *Request) FieldsNeeded(lacksNoText bool) (count int) {
 	var visit func(*query.Node)
 	visit = func(n *query.Node) {
 		// Only a word query can refer to several fields.
-		if lacksNoText && len(n.Fields) > 1 {
+		if noTextMissing && len(n.Fields) > 1 {
 			need(n.Fields[0])
 		} else {
 			need(n.Fields...)

@@ -198,7 +198,7 @@ func (x *expressionParser) parseCall(name string) expression {
 		x.Fail(schema.Unsupported(name))
 	case !exists:
 		x.Failf("Unknown function name '%.100s'", name)
-	case len(args) < f.least || len(args) > f.most:
+	case len(args) < f.minArgs || len(args) > f.maxArgs:
 		x.Failf("wrong number of arguments for the function '%s'", name)
 	case name == "case":
 		return conditional(args[0], args[1], args[2])

@@ -11,9 +11,9 @@ import (
 // A function is a built-in function that can be called from an expression. The parser handles
 // exists and case specially, because they do not evaluate all of their arguments.
 type function struct {
-	least, most int // number of arguments
-	growth      int // maximum ratio of result size to argument size
-	call        func(e *execution, args []value) value
+	minArgs, maxArgs int // number of arguments
+	growth           int // maximum ratio of result size to argument size
+	call             func(e *execution, args []value) value
 }
 
 var functions = map[string]function{
@@ -55,7 +55,7 @@ var functions = map[string]function{
 	"parsetime":   {2, 2, 16, parseTime},
 
 	"geodistance": {2, 4, 0, geoDistance},
-	"case":        {least: 3, most: 3},
+	"case":        {minArgs: 3, maxArgs: 3},
 }
 
 // ofNumber adapts f to a built-in function with one numeric argument.

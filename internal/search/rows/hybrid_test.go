@@ -22,7 +22,7 @@ func TestHybrid_RanksAfterMergingTheNodes(t *testing.T) {
 	}
 }
 
-func TestHybrid_ObeysOrRefusesEachOption(t *testing.T) {
+func TestHybrid_HonorsOrRejectsEachOption(t *testing.T) {
 	c := newCluster(t, 2, "SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE")
 	c.add("a", "t", "red", "v", vectorOf(0, 1))
 	c.add("b", "t", "blue", "v", vectorOf(2, 0))

@@ -274,11 +274,11 @@ func (p *parser) parseSort() {
 }
 
 // parseAlias parses an optional "AS name" and returns the name. Without AS, it returns defaultName.
-func (p *parser) parseAlias(otherwise string) string {
+func (p *parser) parseAlias(defaultName string) string {
 	if p.Accept("AS") {
 		return p.Next("AS")
 	}
-	return otherwise
+	return defaultName
 }
 
 // parseOrder parses a list of properties to sort by, each followed by an optional direction.

@@ -73,7 +73,7 @@ func TestRequest_GivesTheExpectedRowsOnOneNodeAndOnThree(t *testing.T) {
 	}
 }
 
-func TestRequest_RefusesWhatItCannotDo(t *testing.T) {
+func TestRequest_RejectsInvalidAndUnsupportedOptions(t *testing.T) {
 	c := fruit(t, 1)
 	for command, want := range map[string]string{
 		"SEARCH * HIGHLIGHT":                                 "HIGHLIGHT is not supported by VegaDB",
@@ -180,7 +180,7 @@ func TestRun_FindsTheSamePagesAsAFullSort(t *testing.T) {
 	}
 }
 
-func TestRun_ReadsAndKeepsOnlyWhatTheReplyNeeds(t *testing.T) {
+func TestRun_LoadsOnlyTheRowsInTheReply(t *testing.T) {
 	c := randomCluster(t, 1, 3000)
 	for command, loads := range map[string]int{
 		"SEARCH *":                                  10,
@@ -198,7 +198,7 @@ func TestRun_ReadsAndKeepsOnlyWhatTheReplyNeeds(t *testing.T) {
 	}
 }
 
-func TestRequest_FailsAtTheLimitsOfMemoryAndWork(t *testing.T) {
+func TestRequest_EnforcesMemoryAndWorkLimits(t *testing.T) {
 	c := randomCluster(t, 2, 3000)
 	c.add("large", "t", "large", "other", strings.Repeat("x", 200<<10))
 	c.maxBytes = 100 << 10

@@ -74,7 +74,7 @@ var badDefinitions = map[string]string{
 	"STOPWORDS 1025 " + strings.Repeat("w ", 1025) + "SCHEMA t TEXT": "1024 stop words",
 }
 
-func TestParse_ExplainsWhatItRefuses(t *testing.T) {
+func TestParse_RejectsInvalidDefinitions(t *testing.T) {
 	for text, want := range badDefinitions {
 		if _, err := parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Parse(%q) failed with %v, want an error that contains %q", text, err, want)

@@ -182,8 +182,8 @@ func (x *Index) insert(s *scratch, slot uint32) {
 	x.extras[slot].links = links
 	n.linked = true
 	x.linked++
-	for _, neighbour := range links {
-		x.addLink(s, neighbour, slot)
+	for _, neighbor := range links {
+		x.addLink(s, neighbor, slot)
 	}
 }
 
@@ -223,8 +223,8 @@ func (x *Index) addLink(s *scratch, from, to uint32) {
 		return
 	}
 	if len(links) == x.degree {
-		neighbours := slices.DeleteFunc(links, x.unlinked)
-		s.best = append(s.best[:0], x.measure(s, &x.nodes[from].code, neighbours)...)
+		neighbors := slices.DeleteFunc(links, x.unlinked)
+		s.best = append(s.best[:0], x.measure(s, &x.nodes[from].code, neighbors)...)
 		slices.Sort(s.best)
 		links = x.chooseLinks(s, links[:0], s.best)
 	}
@@ -234,13 +234,13 @@ func (x *Index) addLink(s *scratch, from, to uint32) {
 // remove takes a deleted node out of the graph. To keep the graph connected, it links each of the
 // node's neighbors to the nearest other neighbor that it is not already linked to.
 func (x *Index) remove(s *scratch, slot uint32) {
-	neighbours := slices.DeleteFunc(x.extras[slot].links, x.unlinked)
+	neighbors := slices.DeleteFunc(x.extras[slot].links, x.unlinked)
 	x.release(slot)
 	x.linked--
-	for _, from := range neighbours {
+	for _, from := range neighbors {
 		n := &x.extras[from]
 		n.links = slices.DeleteFunc(n.links, x.unlinked)
-		s.slots = slices.DeleteFunc(append(s.slots[:0], neighbours...), func(to uint32) bool {
+		s.slots = slices.DeleteFunc(append(s.slots[:0], neighbors...), func(to uint32) bool {
 			return to == from || slices.Contains(n.links, to)
 		})
 		if len(s.slots) > 0 {

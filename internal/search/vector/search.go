@@ -74,11 +74,11 @@ type search struct {
 	target code
 	full   []float64 // buffer for the vector being re-ranked
 
-	k      int
-	limit  float64 // maximum distance of any document in the result
-	hits   []Hit
-	trimAt int  // length at which hits is next sorted and truncated to k
-	ended  bool // set once Spend has returned false
+	k       int
+	limit   float64 // maximum distance of any document in the result
+	hits    []Hit
+	trimAt  int  // length at which hits is next sorted and truncated to k
+	stopped bool // set once Spend has returned false
 
 	// postpones makes flush collect candidates in scratch.postponed instead of re-ranking them
 	// immediately.
@@ -130,7 +130,7 @@ func (s *search) useGraph() bool {
 			s.offer(slot)
 			offered++
 		}
-		return !s.ended
+		return !s.stopped
 	}
 	for _, c := range found {
 		offerIfAllowed(c.slot())
@@ -181,7 +181,7 @@ func (s *search) scan() {
 		for slot := x.first[doc]; slot != 0; slot = x.nodes[slot].next {
 			s.offer(slot)
 		}
-		return !s.ended
+		return !s.stopped
 	}
 	if s.Allowed != nil {
 		s.Allowed.Iterate(offerDocument)
@@ -214,7 +214,7 @@ func (s *search) flush() {
 	if len(s.postponed) >= maxPostponed {
 		s.rankPostponed()
 	}
-	s.ended = s.ended || !s.Spend(s.work)
+	s.stopped = s.stopped || !s.Spend(s.work)
 	s.work = 0
 }
 

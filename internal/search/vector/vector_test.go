@@ -97,9 +97,9 @@ func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitma
 }
 
 // around returns a random vector near center. Its components are exactly representable as float32.
-func around(r *rand.Rand, centre []float64, spread float64) []float64 {
-	v := make([]float64, len(centre))
-	for i, c := range centre {
+func around(r *rand.Rand, center []float64, spread float64) []float64 {
+	v := make([]float64, len(center))
+	for i, c := range center {
 		v[i] = float64(float32(c + float64(spread*float64(r.IntN(2001)-1000))/1000))
 	}
 	return v
@@ -351,7 +351,7 @@ func TestSet_WithoutVectorsFreesMemoryAndSlots(t *testing.T) {
 	}
 }
 
-func TestSearch_StopsWhenSpendRefuses(t *testing.T) {
+func TestSearch_StopsWhenSpendReturnsFalse(t *testing.T) {
 	m := newModel(Options{Dimension: 1, Metric: L2})
 	for doc := range uint32(1000) {
 		m.set(doc, []float64{float64(doc)})
@@ -366,7 +366,7 @@ func TestSearch_StopsWhenSpendRefuses(t *testing.T) {
 	}
 }
 
-func TestDecode_ReadsEachTypeAndRejectsUnfitVectors(t *testing.T) {
+func TestDecode_ReadsEachTypeAndRejectsInvalidVectors(t *testing.T) {
 	for _, c := range []struct {
 		t    Type
 		blob string

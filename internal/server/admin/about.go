@@ -18,7 +18,7 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	row("name", f.Node.Name)
 	row("client port", f.Node.Addr)
 	row("uptime", now.Sub(f.Node.StartedAt).Round(time.Second).String())
-	row("a write is acknowledged", promiseOf(&f))
+	row("a write is acknowledged", durabilityText(&f))
 	row("keys", fmt.Sprintf("%s (%s with an expiry)",
 		thousands(f.Node.Keys), thousands(f.Node.Expiring)))
 	memory := humanBytes(f.Memory.UsedBytes)
@@ -43,9 +43,9 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 
 // durabilityText describes when a write is acknowledged. In a cluster, a majority of the replicas
 // must meet the condition that applies to a single node.
-func promiseOf(f *stats.Facts) string {
+func durabilityText(f *stats.Facts) string {
 	if f.Cluster == nil || len(f.Cluster.Members) < 2 {
-		return promise(f.Node.Durability)
+		return standaloneDurabilityText(f.Node.Durability)
 	}
 	replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
 	on := "have received it; on disk when the OS flushes it"
@@ -78,7 +78,7 @@ func countOf[N status.Integer](n N, noun string) string {
 	return thousands(n) + " " + status.NounOf(int(n), noun)
 }
 
-func promise(durability string) string {
+func standaloneDurabilityText(durability string) string {
 	switch durability {
 	case "always":
 		return "when it is on disk"

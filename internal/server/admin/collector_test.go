@@ -39,7 +39,7 @@ func TestMetrics_AreConsistentAndPrefixed(t *testing.T) {
 	}
 }
 
-func TestMetrics_ShowTheFacts(t *testing.T) {
+func TestMetrics_ReportTheNodeStatistics(t *testing.T) {
 	w := get(t, newHandler(options(busyNode())), "/metrics", "", "")
 	wantContains(t, w.Body.String(),
 		"vegadb_ready 1\n", "vegadb_keys 1.234567e+06\n", "vegadb_keys_by_type{type=\"hash\"} 34567\n", "vegadb_memory_limit_bytes 2.147483648e+09\n", "vegadb_memory_refused_writes_total 3\n",
@@ -63,7 +63,7 @@ func TestMetrics_ShowTheFacts(t *testing.T) {
 	)
 }
 
-func TestMetrics_OfANodeWithoutPeersSayNothingOfACluster(t *testing.T) {
+func TestMetrics_OmitClusterMetricsWithoutPeers(t *testing.T) {
 	alone := busyNode()
 	alone.facts.Cluster = nil
 	body := get(t, newHandler(options(alone)), "/metrics", "", "").Body.String()

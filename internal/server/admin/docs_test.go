@@ -14,7 +14,7 @@ import (
 var update = flag.Bool("update", false, "regenerate docs/metrics.md")
 
 // The documentation, alert rules and dashboards must refer only to metrics that exist.
-func TestMetrics_ThatAreNamedElsewhereExist(t *testing.T) {
+func TestMetrics_ReferencedInDocsAndDashboardsExist(t *testing.T) {
 	metrics := get(t, newHandler(options(busyNode())), "/metrics", "", "").Body.String()
 	// The backup metrics are not served by the node. They are exported through node_exporter.
 	backup, err := os.ReadFile(filepath.Join("..", "..", "..", "test", "tools", "testdata", "metrics.prom"))

@@ -81,7 +81,7 @@ func (h *handler) guardedFor(
 	action auth.Action, next func(http.ResponseWriter, *http.Request, *auth.User),
 ) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !h.knows(r.Host) {
+		if !h.allowsHost(r.Host) {
 			http.Error(w,
 				fmt.Sprintf("the request's host name is not allowed; use an IP address, or add the name to "+
 					"the admin-hosts setting (%.100q)",
@@ -128,7 +128,7 @@ func (h *handler) serveAs(
 // allowsHost reports whether a request may use the given Host header. The check defends against DNS
 // rebinding, in which a web page points its own domain name at this address in order to read the
 // responses. Such requests carry the attacker's domain name.
-func (h *handler) knows(host string) bool {
+func (h *handler) allowsHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-func TestReadyz_IsWithProgressUntilDataCanBeServed(t *testing.T) {
+func TestReadyz_Returns503WithProgressUntilReady(t *testing.T) {
 	for _, tc := range []struct {
 		state stats.State
 		code  int
@@ -49,7 +49,7 @@ func TestReadyz_IsWithProgressUntilDataCanBeServed(t *testing.T) {
 	}
 }
 
-func TestStats_AreTheFacts(t *testing.T) {
+func TestStats_AreServedAsJSON(t *testing.T) {
 	source := busyNode()
 	w := get(t, newHandler(options(source)), "/api/v1/stats", "", "")
 	if w.Code != 200 || w.Header().Get("Content-Type") != "application/json" {
@@ -90,7 +90,7 @@ func (greeter) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User
 	fmt.Fprint(w, r.Method, " ", r.URL.Path, " ", user.Name)
 }
 
-func TestConsole_KnowsItsUser(t *testing.T) {
+func TestConsole_ReceivesTheAuthenticatedUser(t *testing.T) {
 	o := options(busyNode())
 	o.Console = greeter{}
 	if got := get(t, newHandler(o), "/", "", "").Body.String(); got != "GET / default" {
@@ -106,7 +106,7 @@ func TestConsole_KnowsItsUser(t *testing.T) {
 	}
 }
 
-func TestHandler_OnlyReadingAndOnlyWhatThereIs(t *testing.T) {
+func TestHandler_RejectsUnknownPathsAndMethods(t *testing.T) {
 	h := newHandler(options(busyNode()))
 	for path, want := range map[string]int{"/nonsense": 404, "/debug/pprof/": 404, "/debug/pprof/heap": 404, "/healthz": 200, "/metrics": 200} {
 		if w := get(t, h, path, "", ""); w.Code != want {
@@ -122,7 +122,7 @@ func TestHandler_OnlyReadingAndOnlyWhatThereIs(t *testing.T) {
 	}
 }
 
-func TestHandler_UsersGuardAllButHealth(t *testing.T) {
+func TestHandler_RequiresAuthenticationExceptForHealthChecks(t *testing.T) {
 	o := options(busyNode())
 	o.Users = threeUsers(t)
 	o.DebugEndpoints = true
@@ -182,7 +182,7 @@ func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 	}
 }
 
-func TestHandler_UnknownHostNamesAreRefused(t *testing.T) {
+func TestHandler_UnknownHostNamesAreRejected(t *testing.T) {
 	o := options(busyNode())
 	o.Hosts = []string{"db1.example.com"}
 	o.Console = greeter{}

@@ -20,7 +20,7 @@ func serve(t *testing.T, o Options) (*HTTP, string) {
 	return Serve(ln, o), ln.Addr().String()
 }
 
-func TestServe_AnswersUntilClosedAndLeavesNothingBehind(t *testing.T) {
+func TestServe_RespondsUntilClosedAndDoesNotLeakGoroutines(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	h, addr := serve(t, options(busyNode()))
 	client := &http.Client{Transport: &http.Transport{}}

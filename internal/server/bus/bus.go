@@ -25,7 +25,7 @@ const (
 	lossTimeout = 4 * time.Second
 	// staleTimeout is how long a server may be out of sync before it must assume that all other
 	// nodes could have restarted in the meantime. See Bus.mayHaveGap.
-	doubtTimeout = time.Second
+	staleTimeout = time.Second
 	// requestTimeout limits both a single request to a node and the wait for a majority.
 	requestTimeout = 3 * time.Second
 	// maxQueueBytes is the size limit for the outbox, and separately for the queued messages from
@@ -221,7 +221,7 @@ func (b *Bus) tick() {
 	wallElapsed := now.Round(0).Sub(b.lastTick.Round(0))
 	b.lastTick = now
 	b.now += min(elapsed, maxTick)
-	if max(elapsed, wallElapsed) > doubtTimeout {
+	if max(elapsed, wallElapsed) > staleTimeout {
 		b.resumedAt = b.now
 	}
 	if max(elapsed, wallElapsed) > maxPause && b.open {
@@ -306,8 +306,8 @@ func (b *Bus) needsAll() bool { return b.open && len(b.own.counts) > 0 }
 // in sync recently. A sender that has restarted no longer knows the earlier records, so its new
 // records cannot name them as dependencies, and delivering one could skip a message that this
 // server missed.
-func (b *Bus) inDoubt() bool {
-	return b.needsAll() && (b.syncedAt < b.resumedAt || b.now-b.syncedAt > doubtTimeout)
+func (b *Bus) mayHaveGap() bool {
+	return b.needsAll() && (b.syncedAt < b.resumedAt || b.now-b.syncedAt > staleTimeout)
 }
 
 // lose is called when the server may have missed a message. It disconnects the subscribers and

@@ -336,7 +336,7 @@ func TestBus_ANodeThatMissedASubscriptionGetsTheWholeTableAgain(t *testing.T) {
 	})
 }
 
-func TestApplied_ReplicasSendWhatTheLeaderHasNot(t *testing.T) {
+func TestApplied_FollowersSendMessagesIfTheLeaderDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 5, 1)
 		c.subscribe(1, 4, 5)

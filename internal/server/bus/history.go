@@ -56,8 +56,8 @@ type history struct {
 // stream is the delivery state of one stream. The history holds the records with sequence numbers
 // in (lowWatermark, last].
 type stream struct {
-	floor, last uint64
-	at          time.Time // time of the last record
+	lowWatermark, last uint64
+	at                 time.Time // time of the last record
 }
 
 // stored is a delivered record that is retained in the history.
@@ -210,7 +210,7 @@ func (b *Bus) dropOldest() {
 	h := &b.history
 	r := h.records[0]
 	if s := h.streams[r.Stream]; s != nil {
-		s.floor = max(s.floor, r.Seq)
+		s.lowWatermark = max(s.lowWatermark, r.Seq)
 	}
 	h.records[0] = nil
 	h.records = h.records[1:]
@@ -222,7 +222,7 @@ func (b *Bus) dropOldest() {
 func (b *Bus) skip(to wire.Position) {
 	if !b.history.covers(to) {
 		b.advance(to)
-		b.history.streams[to.Stream].floor = to.Seq
+		b.history.streams[to.Stream].lowWatermark = to.Seq
 	}
 }
 
@@ -296,7 +296,7 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 			r.After = nil
 			b.skip(wire.Position{Stream: r.Stream, Seq: seqOf(in.Have, r.Stream)})
 		}
-		if !b.waitFor(ctx, dependencyWait, func() bool { return b.history.precedes(r) && !b.inDoubt() }) {
+		if !b.waitFor(ctx, dependencyWait, func() bool { return b.history.precedes(r) && !b.mayHaveGap() }) {
 			b.activate() // pull the missing records
 			break
 		}
@@ -397,7 +397,7 @@ func (b *Bus) since(have vector) (records []*stored, complete bool) {
 		if s.last <= have[id] || b.lastTick.Sub(s.at) >= listedAge {
 			continue
 		}
-		if have[id] < s.floor {
+		if have[id] < s.lowWatermark {
 			return nil, false
 		}
 		missing += s.last - have[id]

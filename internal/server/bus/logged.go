@@ -293,8 +293,8 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	if q.sent == 0 && slices.ContainsFunc(b.peers.all, hasEarlier) {
 		return false
 	}
-	patient := b.now-c.at < orderTimeout
-	if patient && q.follows != nil && !q.follows.gone {
+	mayWait := b.now-c.at < orderTimeout
+	if mayWait && q.follows != nil && !q.follows.gone {
 		return false
 	}
 	if c.ownMark != 0 && !b.hasMark(c.ownMark) {
@@ -304,7 +304,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	if b.hasMark(r.Mark) { // another partition has already sent the messages
 		r.Messages = nil
 		r.Mark = 0
-	} else if patient && slices.ContainsFunc(c.allMarks, func(mark uint64) bool { return !b.hasMark(mark) }) {
+	} else if mayWait && slices.ContainsFunc(c.allMarks, func(mark uint64) bool { return !b.hasMark(mark) }) {
 		return false
 	}
 	if q.dropped > b.history.entries[uint64(partition)] && q.sent == 0 {

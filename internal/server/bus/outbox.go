@@ -217,7 +217,7 @@ func (b *Bus) deliverOwn() {
 	}
 	for seq := max(o.self.acked, o.completed()) + 1; seq <= upTo; seq++ {
 		r := &o.records[seq-o.completed()-1].Record
-		if !b.history.precedes(r) || b.inDoubt() {
+		if !b.history.precedes(r) || b.mayHaveGap() {
 			return
 		}
 		b.acknowledge(&o.self, seq, []wire.Count{wire.Count(b.receiversOf(r))})
@@ -263,13 +263,13 @@ func (b *Bus) complete() {
 		}
 		o.fenced = max(o.fenced, r.fence)
 		if r.Server != 0 {
-			b.noteTableSent(r)
+			b.onTableSent(r)
 		}
-		b.endOldest(nil)
+		b.finishOldest(nil)
 	}
 }
 
-func (b *Bus) endOldest(err error) {
+func (b *Bus) finishOldest(err error) {
 	o := &b.outbox
 	r := o.records[0]
 	o.records[0] = nil
@@ -288,7 +288,7 @@ func (b *Bus) endOldest(err error) {
 func (b *Bus) fail() {
 	o := &b.outbox
 	for len(o.records) > 0 {
-		b.endOldest(ErrUnconfirmed)
+		b.finishOldest(ErrUnconfirmed)
 	}
 	b.restartStream()
 	// Do not list the records delivered so far as dependencies. All nodes may have restarted and

@@ -179,14 +179,14 @@ func (b *Bus) contactPeers() {
 		b.push(p)
 		// Wait a little before pulling, because most of the records that a node reports are already
 		// in transit. On a router, also allow time for the pending long poll.
-		patience := dependencyWait
+		pullDelay := dependencyWait
 		if b.o.Router {
-			patience += pullWait
+			pullDelay += pullWait
 		}
 		if b.syncedAt < max(b.syncWantedAt, b.resumedAt) {
-			patience = 0
+			pullDelay = 0
 		}
-		behind := p.status != nil && b.now-p.statusAt >= patience && !p.failing
+		behind := p.status != nil && b.now-p.statusAt >= pullDelay && !p.failing
 		urgent := p.status == nil && !p.failing && p.syncedAt < max(b.listenSince, b.syncWantedAt, b.resumedAt)
 		due := b.now-p.polledAt >= heartbeatInterval || urgent
 		switch {
@@ -287,7 +287,7 @@ func (b *Bus) follow() {
 
 // pull sends p a request that carries no records, and delivers any records in the reply. It calls
 // done with whether the reply advanced any stream.
-func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
+func (b *Bus) pull(p *peer, flags uint64, done func(progressed bool)) {
 	request := wire.Exchange{Flags: flags}
 	if flags&wire.ExchangePull != 0 {
 		request.Have = b.have(2 * listedAge)
@@ -297,7 +297,7 @@ func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
 	}
 	epoch := p.filterEpoch
 	b.request(p, &request, 0, func(reply *wire.Exchange) {
-		ended(reply != nil && len(reply.Through) > 0)
+		done(reply != nil && len(reply.Through) > 0)
 		// If the epoch has changed, the node may have filtered its reply using outdated
 		// subscriptions.
 		if reply == nil || epoch != p.filterEpoch {
@@ -329,7 +329,7 @@ func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
 // request sends a request to p in a new goroutine, updates p's state from the reply, and then calls
 // done with b.mu held. The reply is nil if the request failed. size is the request's approximate
 // size in bytes, which extends its timeout.
-func (b *Bus) request(p *peer, request *wire.Exchange, size int, ended func(reply *wire.Exchange)) {
+func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply *wire.Exchange)) {
 	o := &b.outbox
 	request.Server = b.server
 	request.Table = b.own.completed
@@ -351,7 +351,7 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, ended func(repl
 		if p.failing {
 			p.lagging = true
 			p.status = nil
-			ended(nil)
+			done(nil)
 			return
 		}
 		if p.server != reply.Server && p.server != 0 {
@@ -372,8 +372,8 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, ended func(repl
 			p.statusAt = sentAt
 		}
 		if reply.Flags&wire.ExchangeHasTable == 0 && !p.lagging {
-			b.noteTableMissing(sentAt)
+			b.onTableMissing(sentAt)
 		}
-		ended(reply)
+		done(reply)
 	})
 }

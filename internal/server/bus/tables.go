@@ -40,7 +40,7 @@ func (b *Bus) Subscribe(kind uint64, name string) {
 	defer b.unlock()
 	b.listen()
 	b.own.counts[topic{kind, name}]++
-	b.noteChange(topic{kind, name})
+	b.markChanged(topic{kind, name})
 }
 
 // Unsubscribe removes a subscription that was registered with Subscribe.
@@ -52,10 +52,10 @@ func (b *Bus) Unsubscribe(kind uint64, name string) {
 	if b.own.counts[t] == 0 {
 		delete(b.own.counts, t)
 	}
-	b.noteChange(t)
+	b.markChanged(t)
 }
 
-func (b *Bus) noteChange(t topic) {
+func (b *Bus) markChanged(t topic) {
 	const slack = 1024
 	own := &b.own
 	own.changed[t] = true
@@ -96,14 +96,14 @@ func (b *Bus) CatchUp() (done func() bool) {
 // onTableMissing is called when a node reports that it does not have this server's subscriptions.
 // It schedules a full resend, unless one is in progress or has completed since the request was sent
 // at sentAt.
-func (b *Bus) noteTableMissing(sentAt time.Duration) {
+func (b *Bus) onTableMissing(sentAt time.Duration) {
 	if own := &b.own; b.listening() && own.unconfirmed == 0 && sentAt > own.resentAt {
 		own.resend = true
 	}
 }
 
 // onTableSent is called when a record that carries subscriptions is complete.
-func (b *Bus) noteTableSent(r *outgoing) {
+func (b *Bus) onTableSent(r *outgoing) {
 	b.own.completed = r.Table
 	if r.Flags&wire.RecordTableEnds != 0 {
 		b.own.unconfirmed--

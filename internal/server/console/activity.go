@@ -8,7 +8,7 @@ import (
 )
 
 // maxHotKeys is the maximum number of hot keys that a reply lists per node.
-const hotMost = 25
+const maxHotKeys = 25
 
 // A HotKey is a frequently accessed key.
 type HotKey struct {
@@ -27,7 +27,7 @@ func (c *Console) slow(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	all, err := c.opts.SlowRequests(r.Context(), user)
-	if !c.rights(user).Read {
+	if !c.permissions(user).Read {
 		for i := range all.Requests {
 			all.Requests[i].Keys = nil
 		}

@@ -10,7 +10,7 @@ import (
 
 // streamWriteTimeout is the time that the browser has to accept each write of a long-running
 // response, such as a backup.
-const pieceWithin = time.Minute
+const streamWriteTimeout = time.Minute
 
 // backup serves /console/backup. It streams a backup of all partitions as a tar archive. The page
 // requests it by submitting a form rather than from JavaScript, so that the browser saves the
@@ -47,7 +47,7 @@ func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 type slowResponse struct{ w http.ResponseWriter }
 
 func (p slowResponse) Write(data []byte) (int, error) {
-	if err := http.NewResponseController(p.w).SetWriteDeadline(time.Now().Add(pieceWithin)); err != nil {
+	if err := http.NewResponseController(p.w).SetWriteDeadline(time.Now().Add(streamWriteTimeout)); err != nil {
 		return 0, err
 	}
 	return p.w.Write(data)

@@ -19,18 +19,18 @@ func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, to *wire.Adm
 	if !readJSON(w, r, to, wire.MaxAdminRequest) {
 		return false
 	}
-	var refusal error
+	var denial error
 	switch access := c.opts.Access(); {
 	case !userOf(r).MayAdmin():
-		refusal = userOf(r).Deny(r.URL.Path, auth.Administer)
+		denial = userOf(r).Deny(r.URL.Path, auth.Administer)
 	case access == config.ConsoleNone:
-		refusal = errStatisticsOnly
+		denial = errStatisticsOnly
 	case !to.Reads() && access != config.ConsoleWrite:
-		refusal = c.readOnlyError()
+		denial = c.readOnlyError()
 	default:
 		return true
 	}
-	http.Error(w, refusal.Error(), http.StatusForbidden)
+	http.Error(w, denial.Error(), http.StatusForbidden)
 	return false
 }
 

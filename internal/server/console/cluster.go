@@ -17,11 +17,11 @@ import (
 const (
 	// statusTTL is how long the cluster status is cached and shared between open pages. Fetching it
 	// is expensive, because the node has to query all other nodes.
-	statusFor = time.Second
+	statusTTL = time.Second
 	// maxPartitions and maxMoves limit the number of partitions and moves listed in a reply. If
 	// there are too many partitions, the ones with problems are listed first.
-	partitionsMost = 4096
-	movesMost      = 100
+	maxPartitions = 4096
+	maxMoves      = 100
 )
 
 // Cluster is the reply to /console/cluster.
@@ -82,7 +82,7 @@ func (c *Console) status(ctx context.Context, fresh bool) (*status.View, error) 
 	cache := &c.cache
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	if now := c.opts.Clock(); !fresh && cache.last != nil && now.Sub(cache.at) < statusFor {
+	if now := c.opts.Clock(); !fresh && cache.last != nil && now.Sub(cache.at) < statusTTL {
 		return cache.last, nil
 	}
 	request := wire.AdminRequest{Op: wire.AdminStatus}
@@ -102,8 +102,8 @@ func (c *Console) status(ctx context.Context, fresh bool) (*status.View, error) 
 // cluster serves /console/cluster. It responds with the state of the cluster.
 func (c *Console) cluster(w http.ResponseWriter, r *http.Request) {
 	if facts := c.opts.Source.Facts(); facts.Cluster == nil {
-		h := status.JudgeInMemory(facts.RefusesWrites)
-		writeJSON(w, Cluster{Alone: true, Problems: h.Problems, RefusesWrites: h.RefusesWrites})
+		h := status.EvaluateInMemory(facts.RejectsWrites)
+		writeJSON(w, Cluster{Alone: true, Problems: h.Problems, RefusesWrites: h.RejectsWrites})
 		return
 	}
 	v, err := c.status(r.Context(), false)
@@ -121,12 +121,12 @@ func (c *Console) cluster(w http.ResponseWriter, r *http.Request) {
 // describe converts the cluster status to the compact form that the page displays.
 func describe(v *status.View) *Cluster {
 	st := v.Status
-	h := status.Judge(v.Status)
+	h := status.Evaluate(v.Status)
 	out := &Cluster{
 		Verdict:       h.Verdict.String(),
 		Caveat:        h.Caveat(),
 		Problems:      h.Problems,
-		RefusesWrites: h.RefusesWrites,
+		RefusesWrites: h.RejectsWrites,
 		Standby:       st.Standby != nil,
 		Notes:         h.Notes,
 		Now:           st.TimeMs,
@@ -135,8 +135,8 @@ func describe(v *status.View) *Cluster {
 		Paused:        st.Paused,
 		Replicas:      st.Replicas,
 		Total:         len(st.Partitions),
-		Moves:         st.Moves[:min(len(st.Moves), movesMost)],
-		MovesMore:     max(0, len(st.Moves)-movesMost) + st.MovesWaiting,
+		Moves:         st.Moves[:min(len(st.Moves), maxMoves)],
+		MovesMore:     max(0, len(st.Moves)-maxMoves) + st.MovesWaiting,
 		Differences:   v.Differences(),
 
 		Transactions: st.Transactions,
@@ -164,13 +164,13 @@ func describe(v *status.View) *Cluster {
 	for _, partition := range st.Partitions {
 		out.Keys += partition.Keys
 		p := partitionOf(v, &partition, place)
-		if len(st.Partitions) > partitionsMost && p.Text == "" {
+		if len(st.Partitions) > maxPartitions && p.Text == "" {
 			rest = append(rest, p)
-		} else if len(out.Partitions) < partitionsMost {
+		} else if len(out.Partitions) < maxPartitions {
 			out.Partitions = append(out.Partitions, p)
 		}
 	}
-	out.Partitions = append(out.Partitions, rest[:min(len(rest), partitionsMost-len(out.Partitions))]...)
+	out.Partitions = append(out.Partitions, rest[:min(len(rest), maxPartitions-len(out.Partitions))]...)
 	return out
 }
 

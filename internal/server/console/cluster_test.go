@@ -26,7 +26,7 @@ func twoNodes(partitions int) *wire.ClusterStatus {
 	return st
 }
 
-func TestCluster_MapNamesNodesByTheirPlace(t *testing.T) {
+func TestCluster_MapRefersToNodesByIndex(t *testing.T) {
 	st := twoNodes(3)
 	st.Partitions[1].Leader = ""
 	st.Partitions[2].Replicas[1].Role = wire.ReplicaLearner
@@ -51,20 +51,20 @@ func TestCluster_MapNamesNodesByTheirPlace(t *testing.T) {
 // The console lists a limited number of partitions and moves. An unhealthy partition must be listed
 // even if its number is beyond that limit.
 func TestCluster_LargeClustersShowTheirProblemsFirst(t *testing.T) {
-	st := twoNodes(partitionsMost + 100)
-	st.Partitions[partitionsMost+50].Leader = ""
-	for range movesMost + 5 {
+	st := twoNodes(maxPartitions + 100)
+	st.Partitions[maxPartitions+50].Leader = ""
+	for range maxMoves + 5 {
 		st.Moves = append(st.Moves, wire.MoveStatus{Partition: 0, From: nodeA, To: nodeB})
 	}
 	st.MovesWaiting = 7
 	c := describe(status.New(st))
-	if len(c.Partitions) != partitionsMost || c.Total != partitionsMost+100 || len(c.Moves) != movesMost || c.MovesMore != 12 {
+	if len(c.Partitions) != maxPartitions || c.Total != maxPartitions+100 || len(c.Moves) != maxMoves || c.MovesMore != 12 {
 		t.Fatalf("describe() lists %d of %d partitions and %d moves plus %d more, want %d of %d partitions "+
 			"and %d moves plus 12 more",
-			len(c.Partitions), c.Total, len(c.Moves), c.MovesMore, partitionsMost, partitionsMost+100, movesMost)
+			len(c.Partitions), c.Total, len(c.Moves), c.MovesMore, maxPartitions, maxPartitions+100, maxMoves)
 	}
 	for _, p := range c.Partitions {
-		if p.Number == partitionsMost+50 {
+		if p.Number == maxPartitions+50 {
 			return
 		}
 	}
@@ -72,7 +72,7 @@ func TestCluster_LargeClustersShowTheirProblemsFirst(t *testing.T) {
 }
 
 // Every admin operation that changes the cluster must have the texts for a confirmation dialog.
-func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
+func TestCluster_EveryChangeHasAConfirmationText(t *testing.T) {
 	v := status.New(twoNodes(3))
 	partition := 1
 	for _, op := range wire.AdminOps() {

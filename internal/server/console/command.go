@@ -109,7 +109,7 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, commandReply{Text: "(error) " + err.Error(), Failed: true})
 		return
 	}
-	c.answerWith(w, r, request.Database, func(cn *connection) (any, error) {
+	c.respondWith(w, r, request.Database, func(cn *connection) (any, error) {
 		answer, err := cn.do(args...)
 		return commandReply{Text: replyText(&answer), Failed: answer.Kind == '-'}, err
 	})
@@ -145,7 +145,7 @@ func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	c.answerWith(w, r, request.Database, func(cn *connection) (any, error) {
+	c.respondWith(w, r, request.Database, func(cn *connection) (any, error) {
 		replies, err := cn.all(request.Commands)
 		if errors.Is(err, errLargeReply) {
 			return map[string]bool{"large": true}, nil // the page retries with fewer elements

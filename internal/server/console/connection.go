@@ -15,13 +15,13 @@ import (
 
 const (
 	// commandTimeout is the total time allowed for the commands of one request.
-	commandWithin = 15 * time.Second
+	commandTimeout = 15 * time.Second
 	// maxConnections is the maximum number of requests that may execute commands concurrently.
-	commandsAtOnce = 8
+	maxConnections = 8
 )
 
 // errTimeout is returned when a command takes longer than commandTimeout.
-var errLate = fmt.Errorf("no reply within %s; the command may still be executed", commandWithin)
+var errTimeout = fmt.Errorf("no reply within %s; the command may still be executed", commandTimeout)
 
 // errBusy is returned when too many requests are already in progress.
 var errBusy = errors.New("the console is busy with other commands; try again in a moment")
@@ -45,9 +45,9 @@ func (c *Console) connect(r *http.Request, db int) (*connection, error) {
 	conn := c.opts.Connect(userOf(r), addressOf(r))
 	cn := &connection{console: c, conn: conn, reader: resp.NewReplyReader(conn)}
 	cn.reader.SetBudget(maxReplyBytes)
-	err := conn.SetDeadline(time.Now().Add(commandWithin))
+	err := conn.SetDeadline(time.Now().Add(commandTimeout))
 	if err == nil && db != 0 {
-		_, err = cn.ask(resp.Args("SELECT", strconv.Itoa(db))...)
+		_, err = cn.call(resp.Args("SELECT", strconv.Itoa(db))...)
 	}
 	if err != nil {
 		cn.close()
@@ -58,7 +58,7 @@ func (c *Console) connect(r *http.Request, db int) (*connection, error) {
 
 // respondWith opens a connection as connect does, calls work with it, and writes the result as a
 // JSON response.
-func (c *Console) answerWith(w http.ResponseWriter, r *http.Request, db int, work func(*connection) (any, error)) {
+func (c *Console) respondWith(w http.ResponseWriter, r *http.Request, db int, work func(*connection) (any, error)) {
 	cn, err := c.connect(r, db)
 	if err != nil {
 		fail(w, err)
@@ -85,7 +85,7 @@ func (cn *connection) do(args ...[]byte) (reply, error) {
 }
 
 // call is like do, but also returns an error reply as an error.
-func (cn *connection) ask(args ...[]byte) (reply, error) {
+func (cn *connection) call(args ...[]byte) (reply, error) {
 	answer, err := cn.do(args...)
 	return answer, cmp.Or(err, answer.Err())
 }
@@ -111,7 +111,7 @@ func (cn *connection) all(commands [][][]byte) ([]reply, error) {
 			cn.conn.Close() // unblocks the writer
 			<-sent
 			if errors.Is(err, os.ErrDeadlineExceeded) {
-				err = errLate
+				err = errTimeout
 			}
 			return nil, err
 		}

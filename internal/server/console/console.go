@@ -97,10 +97,10 @@ func New(o Options) *Console {
 
 		recorder: newRecorder(o.Source, o.Clock),
 		requests: auth.NewLimiter(requestsPerMinute, o.Clock, nil),
-		running:  make(chan struct{}, commandsAtOnce),
+		running:  make(chan struct{}, maxConnections),
 
 		searchingLog: make(chan struct{}, 1),
-		scanning:     make(chan struct{}, scansAtOnce),
+		scanning:     make(chan struct{}, maxScans),
 	}
 	c.recorder.freeDisk = o.FreeDisk
 	files, err := fs.Sub(page, "page")
@@ -176,7 +176,7 @@ func addressOf(r *http.Request) netip.AddrPort {
 
 // Permissions describes what a user may do in the console. The page hides the controls for
 // everything else.
-type Rights struct {
+type Permissions struct {
 	User          string `json:"user"`
 	Administrator bool   `json:"administrator"` // according to the ACL, regardless of the console setting
 	Read          bool   `json:"read"`          // may browse keys and run read commands
@@ -185,9 +185,9 @@ type Rights struct {
 	Backup        bool   `json:"backup"`
 }
 
-func (c *Console) rights(user *auth.User) Rights {
+func (c *Console) permissions(user *auth.User) Permissions {
 	access := c.opts.Access()
-	return Rights{
+	return Permissions{
 		User:          user.Name,
 		Administrator: user.MayAdmin(),
 		Read:          access != config.ConsoleNone,
@@ -199,13 +199,13 @@ func (c *Console) rights(user *auth.User) Rights {
 
 // Live is the reply to /console/live.
 type Live struct {
-	Rights  Rights             `json:"rights"`
-	Facts   stats.Facts        `json:"facts"` // excluding command and cluster statistics
-	State   string             `json:"state"`
-	About   [][2]string        `json:"about"`   // label and value pairs
-	Reports map[string]*Report `json:"reports"` // keyed by node ID; omits nodes that did not respond
-	Types   []TypeView         `json:"types"`
-	Advice  string             `json:"advice,omitempty"` // how to allow changes, if they are disabled
+	Permissions Permissions        `json:"rights"`
+	Facts       stats.Facts        `json:"facts"` // excluding command and cluster statistics
+	State       string             `json:"state"`
+	About       [][2]string        `json:"about"`   // label and value pairs
+	Reports     map[string]*Report `json:"reports"` // keyed by node ID; omits nodes that did not respond
+	Types       []TypeView         `json:"types"`
+	Advice      string             `json:"advice,omitempty"` // how to allow changes, if they are disabled
 }
 
 // live serves /console/live. It responds with the samples and events from all nodes. A query
@@ -216,7 +216,7 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	for id, values := range r.URL.Query() {
 		request.Since[id], _ = strconv.ParseInt(values[0], 10, 64)
 	}
-	reply := Live{Rights: c.rights(userOf(r)), Types: c.typeViews(), Reports: c.reports(r, &request)}
+	reply := Live{Permissions: c.permissions(userOf(r)), Types: c.typeViews(), Reports: c.reports(r, &request)}
 	if c.opts.Access() != config.ConsoleWrite {
 		reply.Advice = c.readOnlyError().Error()
 	}
@@ -237,12 +237,12 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 // Requiring the JSON content type also defends against cross-site request forgery in browsers that
 // do not report a request's origin, because another site cannot send this content type without a
 // CORS preflight.
-func readJSON(w http.ResponseWriter, r *http.Request, to any, most int64) bool {
+func readJSON(w http.ResponseWriter, r *http.Request, to any, maxBytes int64) bool {
 	if r.Header.Get("Content-Type") != "application/json" {
 		http.Error(w, "the body must be application/json", http.StatusUnsupportedMediaType)
 		return false
 	}
-	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, most))
+	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBytes))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(to); err != nil {
 		http.Error(w, "invalid JSON in the request body: "+err.Error(), http.StatusBadRequest)

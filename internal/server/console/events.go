@@ -41,7 +41,7 @@ type eventFinder struct {
 }
 
 // detect records the events that have occurred since the previous call.
-func (e *eventFinder) look(f *stats.Facts, now time.Time) {
+func (e *eventFinder) detect(f *stats.Facts, now time.Time) {
 	starting := e.members == nil && !f.State.Ready
 	if f.Cluster == nil || !f.Cluster.Member || starting {
 		return

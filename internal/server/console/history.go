@@ -13,7 +13,7 @@ import (
 
 // historyTimeout limits a search of the change log. It must be shorter than the admin server's
 // write timeout of 90 seconds.
-const historyWithin = time.Minute
+const historyTimeout = time.Minute
 
 type historyRequest struct {
 	Database int    `json:"database"`
@@ -24,12 +24,12 @@ type historyRequest struct {
 // and a search stops when the browser cancels its request.
 func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 	user := userOf(r)
-	refusal := request.AuthorizeHistory(user)
+	denial := request.AuthorizeHistory(user)
 	if !user.MayAdmin() {
-		refusal = user.Deny(r.URL.Path, auth.Administer)
+		denial = user.Deny(r.URL.Path, auth.Administer)
 	}
-	if refusal != nil {
-		http.Error(w, refusal.Error(), http.StatusForbidden)
+	if denial != nil {
+		http.Error(w, denial.Error(), http.StatusForbidden)
 		return
 	}
 	var asked historyRequest
@@ -43,13 +43,13 @@ func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 	select {
 	case c.searchingLog <- struct{}{}:
 		defer func() { <-c.searchingLog }()
-	case <-time.After(commandWithin):
+	case <-time.After(commandTimeout):
 		fail(w, errBusy)
 		return
 	case <-r.Context().Done():
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), historyWithin)
+	ctx, cancel := context.WithTimeout(r.Context(), historyTimeout)
 	defer cancel()
 	history, err := c.opts.History(ctx, asked.Database, asked.Key)
 	if err != nil && ctx.Err() != nil {

@@ -54,7 +54,7 @@ func (c *Console) keys(w http.ResponseWriter, r *http.Request) {
 	if !c.mayRead(w) || !readJSON(w, r, &request, maxRequestBytes) {
 		return
 	}
-	c.answerWith(w, r, request.Database, func(cn *connection) (any, error) {
+	c.respondWith(w, r, request.Database, func(cn *connection) (any, error) {
 		found, cursor, err := c.search(cn, &request)
 		if err != nil {
 			return nil, err
@@ -88,7 +88,7 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 			args = append(args, resp.Args("TYPE", r.Type)...)
 		}
 		cn.reader.SetBudget(scanReplyBytes)
-		answer, err := cn.ask(args...)
+		answer, err := cn.call(args...)
 		if err == nil && len(answer.Elements) != 2 {
 			err = errReply
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // maxScans is the maximum number of concurrent memory scans per console. Each scan uses a few MiB.
-const scansAtOnce = 2
+const maxScans = 2
 
 // memory serves /console/memory. It scans all keys that the user may read, and streams the response
 // as lines of JSON, each holding the cumulative report so far. The browser cancels the scan by

@@ -51,7 +51,7 @@ type Sample struct {
 
 	Evicted     float64          `json:"evicted"`     // keys evicted per second
 	Expired     float64          `json:"expired"`     // keys expired per second
-	Refused     float64          `json:"refused"`     // writes per second rejected by the memory limit
+	Rejected    float64          `json:"refused"`     // writes per second rejected by the memory limit
 	Connections map[string]int64 `json:"connections"` // by protocol
 	Network     [2]float64       `json:"network"`     // bytes received and sent per second
 }
@@ -146,7 +146,7 @@ func (r *Recorder) take() {
 			free = &bytes
 		}
 	}
-	r.events.look(&f, now)
+	r.events.detect(&f, now)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	seconds := now.Sub(r.at).Seconds()
@@ -203,14 +203,14 @@ func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
 		Connections: now.Server.Connections,
 		Evicted:     rate(old.Node.Evicted, now.Node.Evicted),
 		Expired:     rate(old.Node.Expired, now.Node.Expired),
-		Refused:     rate(old.Memory.RefusedWrites, now.Memory.RefusedWrites),
+		Rejected:    rate(old.Memory.RejectedWrites, now.Memory.RejectedWrites),
 		Network: [2]float64{
 			rate(old.Server.ReceivedBytes, now.Server.ReceivedBytes), rate(old.Server.SentBytes, now.Server.SentBytes),
 		},
 		Fsync: quantiles(difference(old.Log.Fsync, now.Log.Fsync)),
 	}
 	if now.Cluster != nil {
-		s.Lag = [2]uint64{now.Cluster.Raft.MostLag, now.Cluster.Raft.ApplyLag}
+		s.Lag = [2]uint64{now.Cluster.Raft.MaxLag, now.Cluster.Raft.ApplyLag}
 	}
 	before := map[string]stats.Command{}
 	for _, c := range old.Commands {

@@ -23,7 +23,7 @@ func latency(counts ...uint64) stats.Histogram {
 	return stats.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: counts}
 }
 
-func TestRecorder_SamplesAreRatesSinceTheOneBefore(t *testing.T) {
+func TestRecorder_SamplesAreRatesSinceThePreviousPoll(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
@@ -33,7 +33,7 @@ func TestRecorder_SamplesAreRatesSinceTheOneBefore(t *testing.T) {
 	}
 	s.now = s.now.Add(2 * time.Second)
 	s.facts.Node.Evicted, s.facts.Node.Expired, s.facts.Memory.UsedBytes = 6, 8, 77
-	s.facts.Cluster = &stats.Cluster{Raft: stats.Raft{MostLag: 5, ApplyLag: 6}}
+	s.facts.Cluster = &stats.Cluster{Raft: stats.Raft{MaxLag: 5, ApplyLag: 6}}
 	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 100, 0, 0)}, {Name: "set", Errors: 2, Latency: latency(0, 0, 4, 0)}}
 	r.take()
 	all, commands := r.since(0)
@@ -58,7 +58,7 @@ func TestRecorder_SamplesAreRatesSinceTheOneBefore(t *testing.T) {
 	}
 }
 
-func TestRecorder_CountersThatWereResetGiveNoNegativeRates(t *testing.T) {
+func TestRecorder_CounterResetDoesNotProduceNegativeRates(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
@@ -93,7 +93,7 @@ func TestRecorder_HistoryIsLimitedAndInOrder(t *testing.T) {
 	}
 }
 
-func TestRecorder_NodeIsAskedMoreOftenWhileAPageIsOpen(t *testing.T) {
+func TestRecorder_PollsMoreOftenWhileAPageIsOpen(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	if got := r.pause(); got != idleEvery {
@@ -110,7 +110,7 @@ func TestRecorder_NodeIsAskedMoreOftenWhileAPageIsOpen(t *testing.T) {
 	}
 }
 
-func TestRecorder_QuantilesLieInTheirBucket(t *testing.T) {
+func TestRecorder_QuantilesFallWithinTheirBucket(t *testing.T) {
 	for _, c := range []struct {
 		h         stats.Histogram
 		q         float64
@@ -148,7 +148,7 @@ func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
 // The recorder derives events by comparing successive polls. Each step changes the cluster's state
 // and checks the resulting event, if there is one. Finally, the test checks that the event history
 // is bounded.
-func TestRecorder_ChangesOfTheClusterBecomeEvents(t *testing.T) {
+func TestRecorder_ClusterChangesBecomeEvents(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	c := &stats.Cluster{Member: true, Members: []stats.Member{{ID: nodeA, Self: true, State: "active"}}}
 	s.facts = stats.Facts{State: stats.State{Ready: true}, Node: stats.Node{Partitions: 4}, Cluster: c}

@@ -77,7 +77,7 @@ func (c *Console) reports(r *http.Request, request *reportRequest) map[string]*R
 	all[c.recorder.lastFacts().Node.NodeID] = c.report(request)
 	user := userOf(r)
 	for _, report := range all {
-		report.restrict(user, c.rights(user).Read)
+		report.restrict(user, c.permissions(user).Read)
 	}
 	return all
 }
@@ -90,7 +90,7 @@ var errorCode = regexp.MustCompile(`^[A-Z_]{1,32}\b`)
 func (r *Report) restrict(user *auth.User, showsData bool) {
 	hidden := func(key []byte) bool { return !showsData || !user.SeesKey(key) }
 	r.Hot = slices.DeleteFunc(r.Hot, func(k HotKey) bool { return hidden(k.Key) })
-	r.Hot = r.Hot[:min(len(r.Hot), hotMost)]
+	r.Hot = r.Hot[:min(len(r.Hot), maxHotKeys)]
 	if user.MayAdmin() && showsData {
 		return
 	}

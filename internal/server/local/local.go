@@ -115,7 +115,7 @@ func (p *partitions) Latest() (pos uint64) {
 
 // admin exposes the node's admin operations and statistics to the front end.
 type admin struct {
-	*changes.Log // provides NoteFlush
+	*changes.Log // provides RecordFlush
 	node         Node
 }
 

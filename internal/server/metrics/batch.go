@@ -9,7 +9,7 @@ import (
 // counters and reading the clock for every command would be as expensive as executing the command.
 //
 // A CommandTally can be reused after End. It is not safe for concurrent use.
-type Batch struct {
+type CommandTally struct {
 	Began   time.Time // start of the current batch; zero between batches
 	runs    [batchRuns]Run
 	n       int
@@ -33,16 +33,16 @@ type Run struct {
 const batchRuns = 8
 
 // Begin records the start time of a new batch.
-func (b *Batch) Begin() {
+func (b *CommandTally) Begin() {
 	b.Began = time.Now()
 }
 
 // Calls returns the number of commands in the batch so far.
-func (b *Batch) Calls() uint64 { return b.calls }
+func (b *CommandTally) Calls() uint64 { return b.calls }
 
 // Arrival returns the arrival time of the current request. This is the start of the batch, or the
 // current time if no batch is in progress.
-func (b *Batch) Arrival() time.Time {
+func (b *CommandTally) Arrival() time.Time {
 	if b.Began.IsZero() {
 		return time.Now()
 	}
@@ -50,7 +50,7 @@ func (b *Batch) Arrival() time.Time {
 }
 
 // Count records one call of the command whose shared counters are st.
-func (b *Batch) Count(st *Calls) {
+func (b *CommandTally) Count(st *Calls) {
 	b.calls++
 	if b.lastRun != nil && b.lastRun.Command == st {
 		b.lastRun.Calls++
@@ -60,7 +60,7 @@ func (b *Batch) Count(st *Calls) {
 }
 
 // find returns the Run for st, creating it if necessary.
-func (b *Batch) find(st *Calls) *Run {
+func (b *CommandTally) find(st *Calls) *Run {
 	for i := range b.runs[:b.n] {
 		if b.runs[i].Command == st {
 			b.lastRun = &b.runs[i]
@@ -68,7 +68,7 @@ func (b *Batch) find(st *Calls) *Run {
 		}
 	}
 	if b.n == batchRuns {
-		b.flush(b.Each(time.Since(b.Began)))
+		b.flush(b.PerCommand(time.Since(b.Began)))
 	}
 	b.runs[b.n] = Run{Command: st}
 	b.lastRun = &b.runs[b.n]
@@ -78,7 +78,7 @@ func (b *Batch) find(st *Calls) *Run {
 
 // flush moves the accumulated counts to the shared counters, recording a latency of each for every
 // call.
-func (b *Batch) flush(each time.Duration) {
+func (b *CommandTally) flush(each time.Duration) {
 	for i := range b.runs[:b.n] {
 		r := &b.runs[i]
 		if r.Calls > 0 {
@@ -93,10 +93,10 @@ func (b *Batch) flush(each time.Duration) {
 }
 
 // Fail records an error reply for the command whose shared counters are st.
-func (b *Batch) Fail(st *Calls) { b.find(st).Errors++ }
+func (b *CommandTally) Fail(st *Calls) { b.find(st).Errors++ }
 
 // MarkLate records that the reply to the most recently counted command is waiting for the log.
-func (b *Batch) MarkLate() {
+func (b *CommandTally) MarkLate() {
 	if b.lastRun != nil {
 		b.lastRun.Late = true
 	}
@@ -104,16 +104,16 @@ func (b *Batch) MarkLate() {
 
 // Runs returns the counts that End will add to the shared counters. The caller may zero some of
 // them in order to add them itself later.
-func (b *Batch) Runs() []Run { return b.runs[:b.n] }
+func (b *CommandTally) Runs() []Run { return b.runs[:b.n] }
 
 // PerCommand returns the average time per command, given that the whole batch ran for took.
-func (b *Batch) Each(took time.Duration) time.Duration {
+func (b *CommandTally) PerCommand(took time.Duration) time.Duration {
 	return took / time.Duration(max(b.calls, 1))
 }
 
 // End finishes the batch and adds its counts to the shared counters. Every call is recorded with a
 // latency of each.
-func (b *Batch) End(c *Counters, each time.Duration) {
+func (b *CommandTally) End(c *Counters, each time.Duration) {
 	b.flush(each)
 	b.calls = 0
 	b.Began = time.Time{}
@@ -121,7 +121,7 @@ func (b *Batch) End(c *Counters, each time.Duration) {
 }
 
 // EndReads adds only the hits and misses to c, and resets them.
-func (b *Batch) EndReads(c *Counters) {
+func (b *CommandTally) EndReads(c *Counters) {
 	if b.Hits > 0 {
 		c.Hits.Add(b.Hits)
 	}

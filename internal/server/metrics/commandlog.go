@@ -101,8 +101,8 @@ func (l *CommandLog) Init(memory *budget.Budget) { l.account.Open(memory) }
 // LogLimiter limits a log message to one line per second, so that a frequent event cannot fill the
 // disk. It is safe for concurrent use.
 type LogLimiter struct {
-	last   atomic.Int64 // time of the last line, in Unix ms
-	passed atomic.Int64 // lines suppressed since then
+	last    atomic.Int64 // time of the last line, in Unix ms
+	skipped atomic.Int64 // lines suppressed since then
 }
 
 // MayLog reports whether a line may be logged at time now, in Unix milliseconds. If so, skipped is
@@ -110,10 +110,10 @@ type LogLimiter struct {
 func (l *LogLimiter) MayLog(now int64) (skipped int64, ok bool) {
 	last := l.last.Load()
 	if now-last < time.Second.Milliseconds() || !l.last.CompareAndSwap(last, now) {
-		l.passed.Add(1)
+		l.skipped.Add(1)
 		return 0, false
 	}
-	return l.passed.Swap(0), true
+	return l.skipped.Swap(0), true
 }
 
 // size returns the approximate memory usage of c in bytes.
@@ -131,7 +131,7 @@ func (c *LoggedCommand) size() int {
 // Keep adds a command to the log and returns its ID. It then evicts entries until the log holds at
 // most maxEntries commands and maxBytes bytes. Recent commands that were merely delayed by other
 // commands are evicted first (see blame), followed by the oldest commands.
-func (l *CommandLog) Keep(c LoggedCommand, most int, mostBytes int64) (id int64) {
+func (l *CommandLog) Keep(c LoggedCommand, maxEntries int, maxBytes int64) (id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.id++
@@ -139,14 +139,14 @@ func (l *CommandLog) Keep(c LoggedCommand, most int, mostBytes int64) (id int64)
 	l.markVictims(&c)
 	l.kept = append(l.kept, c)
 	l.account.Add(c.size())
-	for len(l.kept) > most || l.account.Held() > mostBytes {
-		l.forget(l.leastNotable())
+	for len(l.kept) > maxEntries || l.account.Held() > maxBytes {
+		l.evict(l.leastNotable())
 	}
 	return c.ID
 }
 
 // evict removes the command at index i. The caller must hold l.mu.
-func (l *CommandLog) forget(i int) {
+func (l *CommandLog) evict(i int) {
 	l.account.Give(l.kept[i].size())
 	if i > 0 {
 		l.kept = slices.Delete(l.kept, i, i+1)
@@ -183,7 +183,7 @@ func (l *CommandLog) Commands() []LoggedCommand {
 // As in Redis, SLOWLOG limits the number of arguments that it shows for a request, and the length
 // of each argument.
 const (
-	slowWordsMost = 32
+	maxSlowWords  = 32
 	slowWordBytes = 128
 )
 
@@ -200,12 +200,12 @@ func SlowWords(spec *command.Spec, args [][]byte) []string {
 	keys := spec.KeysOf(args)
 	args = WithoutLogin(spec, args)
 	place := 0
-	words := make([]string, 0, min(len(args), slowWordsMost))
+	words := make([]string, 0, min(len(args), maxSlowWords))
 	for i, arg := range args {
-		if i == slowWordsMost-1 && len(args) > slowWordsMost {
+		if i == maxSlowWords-1 && len(args) > maxSlowWords {
 			return append(words, fmt.Sprintf("... (%d more arguments)", len(args)-i))
 		}
-		if place < keys.Len() && keys.Place(place) == i {
+		if place < keys.Len() && keys.Position(place) == i {
 			_, arg = database.Split(arg)
 			place++
 		}

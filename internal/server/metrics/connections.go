@@ -27,7 +27,7 @@ type CloseReason uint8
 const (
 	ClosedNot CloseReason = iota
 	ClosedByPeer
-	ClosedRefused
+	ClosedRejected
 	ClosedTooMany
 	ClosedTooManyFromAddress
 	ClosedShutdown
@@ -43,7 +43,7 @@ const (
 	ClosedKilled         // CLIENT KILL
 	ClosedFailedSync     // the file for SYNC could not be completed
 	ClosedTLSError       // the TLS handshake failed
-	ClosedCutOff         // the server cannot reach a working leader
+	ClosedIsolated       // the server cannot reach a working leader
 	ClosedMissedMessages // the subscriber may have missed a message
 	CloseReasons         // number of reasons
 )

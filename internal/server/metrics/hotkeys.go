@@ -26,12 +26,12 @@ const (
 type HotKeys struct {
 	until atomic.Int64 // when sampling stops, in Unix ms; 0 if it is off
 
-	mu       sync.Mutex
-	now, was hotRound // guarded by mu
+	mu                sync.Mutex
+	current, previous hotWindowCounts // guarded by mu
 }
 
 // hotWindowCounts holds the samples collected during one counting window.
-type hotRound struct {
+type hotWindowCounts struct {
 	began int64 // in Unix ms
 	keys  KeyCounts
 }
@@ -67,17 +67,17 @@ func (h *HotKeys) note(key []byte, now int64, write bool, uses float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rotate(now)
-	h.now.keys.Add(key, write, uses)
+	h.current.keys.Add(key, write, uses)
 }
 
 // rotate starts a new window if the current one has ended. The caller must hold h.mu.
 func (h *HotKeys) rotate(now int64) {
-	if age := now - h.now.began; age >= hotWindow.Milliseconds() {
-		h.was = h.now
+	if age := now - h.current.began; age >= hotWindow.Milliseconds() {
+		h.previous = h.current
 		if age >= 2*hotWindow.Milliseconds() {
-			h.was = hotRound{}
+			h.previous = hotWindowCounts{}
 		}
-		h.now = hotRound{began: now, keys: KeyCounts{}}
+		h.current = hotWindowCounts{began: now, keys: KeyCounts{}}
 	}
 }
 
@@ -89,13 +89,13 @@ func (h *HotKeys) Top(now int64) []HotKey {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rotate(now)
-	began := h.now.began
-	if h.was.keys != nil {
-		began = h.was.began
+	began := h.current.began
+	if h.previous.keys != nil {
+		began = h.previous.began
 	}
 	scale := hotEvery / max(float64(now-began)/1000, 1)
 	found := KeyCounts{}
-	for _, round := range []hotRound{h.was, h.now} {
+	for _, round := range []hotWindowCounts{h.previous, h.current} {
 		for name, k := range round.keys {
 			if found[name] == nil {
 				found[name] = &HotKey{Key: k.Key}

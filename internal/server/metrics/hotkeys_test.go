@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestHotKeys_TakeLimitedMemory(t *testing.T) {
+func TestHotKeys_MemoryIsBounded(t *testing.T) {
 	var h HotKeys
 	const now = 1_000_000
 	h.Top(now)
@@ -16,7 +16,7 @@ func TestHotKeys_TakeLimitedMemory(t *testing.T) {
 		h.note([]byte("hot"), now, true, 1)
 	}
 	h.note(make([]byte, hotKeyBytes+1), now, false, 1)
-	if n := len(h.now.keys); n != hotTracked {
+	if n := len(h.current.keys); n != hotTracked {
 		t.Errorf("%d keys are tracked, want %d", n, hotTracked)
 	}
 	if found := h.Top(now); string(found[0].Key) != "hot" || found[0].Writes < 10_000*hotEvery*.9 {

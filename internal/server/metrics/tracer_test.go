@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-func TestTracer_SamplesOneInSoManyCommands(t *testing.T) {
+func TestTracer_SamplesAtTheConfiguredRatio(t *testing.T) {
 	tr := Tracer{every: 10}
 	traced := 0
 	for range 25 {

@@ -100,11 +100,11 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 
 // readBackup writes one piece of a partition's backup file to w.
 func (s *Service) readBackup(ctx context.Context, w *resp.Writer, body *wire.BackupBody) error {
-	most := int(min(s.Limits.MaxFrame-wire.BackupPieceOverhead, backupPiece))
-	if body.Most > 0 {
-		most = int(min(uint32(most), body.Most))
+	limit := int(min(s.Limits.MaxFrame-wire.BackupPieceOverhead, backupPiece))
+	if body.MaxBytes > 0 {
+		limit = int(min(uint32(limit), body.MaxBytes))
 	}
-	buf := make([]byte, most)
+	buf := make([]byte, limit)
 	info, n, err := s.Local.Backups.Read(ctx, body.Token, int(body.Partition), int64(body.Offset), buf)
 	if err != nil {
 		return err

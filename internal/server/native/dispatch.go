@@ -120,7 +120,7 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 		return session.ErrNativeLoading
 	case s.conn.Login.Early:
 		return s.shared.UnlessRemoved(s.authorizeGuest(req))
-	case s.conn.Login.Rights != nil:
+	case s.conn.Login.Permissions != nil:
 		return s.authorizeOp(req.Op)
 	}
 	return nil
@@ -163,7 +163,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 		return s.publish(req)
 	}
 	if s.conn.UsesProxy() && !servedByProxy(req) {
-		return errAskANode
+		return errNodeOnly
 	}
 	switch req.Op {
 	case wire.OpSnapshot:
@@ -180,9 +180,9 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 	return wire.ErrUnknownOp
 }
 
-// errAskANode rejects snapshot, backup and admin requests on proxied connections, which present the
+// errNodeOnly rejects snapshot, backup and admin requests on proxied connections, which present the
 // cluster as a single server. The value is shared and must not be modified.
-var errAskANode = wire.NewError(wire.Unsupported,
+var errNodeOnly = wire.NewError(wire.Unsupported,
 	"this operation is not available through a router or a Unix socket; connect to a node's addr instead")
 
 // async runs work on a new goroutine and defers the reply to the current request until it returns.

@@ -18,7 +18,7 @@ type frameID struct {
 	epoch uint64 // the server's epoch if the client's topology is outdated, otherwise 0
 	// command is set for a COMMAND request, reads if that command is read-only, and retryable if
 	// the request carries an idempotency key.
-	command, reads, repeatable bool
+	command, reads, retryable bool
 	// searches is set for a HISTORY request. The client tries several nodes until it finds one that
 	// holds the data, so a miss is not counted as a failure.
 	searches bool
@@ -39,7 +39,7 @@ func frameIDOf(w *session.PendingReply) *frameID {
 // identify builds the frameID for a request. It also consumes the request's epoch, and clears
 // wire.FlagEpoch.
 func (s *frontEnd) identify(frame *wire.Request) frameID {
-	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, repeatable: frame.Flags&wire.FlagSession != 0}
+	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, retryable: frame.Flags&wire.FlagSession != 0}
 	id.searches = frame.Op == wire.OpHistory
 	id.withPartitions = s.wantsPartitions && (frame.Op == wire.OpScan || frame.Op == wire.OpCount)
 	if frame.Flags&wire.FlagEpoch != 0 {
@@ -152,7 +152,7 @@ func (s *frontEnd) writeFailure(id *frameID, err error) {
 	// A RESP error is the command's own reply, so it is sent as the body.
 	if own, ok := errors.AsType[*resp.Error](err); ok && id.command {
 		var reply request.Reply
-		if id.repeatable {
+		if id.retryable {
 			reply.MarkUnrecorded()
 		}
 		start := len(s.out.Buf)

@@ -126,7 +126,7 @@ func (s *frontEnd) pushTopology(p *push) {
 		return
 	}
 	if s.conn.Login.CurrentUser() == nil {
-		s.conn.Fail(metrics.ClosedRefused, request.ErrUserRemoved)
+		s.conn.Fail(metrics.ClosedRejected, request.ErrUserRemoved)
 		return
 	}
 	p.version.Store(version)

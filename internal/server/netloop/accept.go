@@ -52,7 +52,7 @@ const StopTimeout = time.Second
 // closed. Every StopTimeout, it calls closeStalled to close the connections whose clients have read
 // nothing in that period. If ctx is canceled first, it calls closeAll to close every connection,
 // and returns the context's error.
-func waitEnded(ctx context.Context, running *sync.WaitGroup, closeStalled, cut func()) error {
+func waitEnded(ctx context.Context, running *sync.WaitGroup, closeStalled, closeAll func()) error {
 	ended := make(chan struct{})
 	go func() { running.Wait(); close(ended) }()
 	timeout := time.NewTicker(StopTimeout)
@@ -64,7 +64,7 @@ func waitEnded(ctx context.Context, running *sync.WaitGroup, closeStalled, cut f
 		case <-timeout.C:
 			closeStalled()
 		case <-ctx.Done():
-			cut()
+			closeAll()
 			<-ended
 			return ctx.Err()
 		}

@@ -39,7 +39,7 @@ type addressed struct {
 	closed        bool
 }
 
-func TestAccept_GoesOnAfterAFailure(t *testing.T) {
+func TestAccept_ContinuesAfterAFailure(t *testing.T) {
 	conn := &addressed{
 		local:  &net.TCPAddr{IP: net.ParseIP("::ffff:10.0.0.1"), Port: 1},
 		remote: &net.TCPAddr{IP: net.ParseIP("10.0.0.2"), Port: 2},
@@ -73,7 +73,7 @@ func TestAccept_StoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 	}
 }
 
-func TestStop_HurriesConnectionsThenCutsThemOff(t *testing.T) {
+func TestStop_ClosesStalledConnectionsAndHonorsCancellation(t *testing.T) {
 	var none sync.WaitGroup
 	fail := func() { t.Error("waitEnded called a close function that should not have been needed") }
 	if err := waitEnded(t.Context(), &none, fail, fail); err != nil {

@@ -145,7 +145,7 @@ func (b *backlog) addRest(p []byte, sent int) (kept bool) {
 		return b.add(p[sent:])
 	}
 	b.add(p) // the whole buffer stays in memory, so account for all of it
-	b.took(sent)
+	b.consume(sent)
 	return true
 }
 
@@ -158,7 +158,7 @@ func (b *backlog) next() []byte {
 }
 
 // consume removes the first n bytes of the slice returned by next.
-func (b *backlog) took(n int) {
+func (b *backlog) consume(n int) {
 	b.size -= n
 	b.off += n
 	if b.size == 0 {

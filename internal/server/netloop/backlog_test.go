@@ -10,7 +10,7 @@ import (
 // A slow reader keeps the initial allowance. A client that reads nothing sees its allowance double
 // up to output-limit, and then fails. When buffer memory is scarce, the allowance does not grow at
 // all.
-func TestOutput_OnlyAPeerThatTakesNothingGetsALargerAllowance(t *testing.T) {
+func TestOutput_AllowanceGrowsOnlyForAClientThatReadsNothing(t *testing.T) {
 	settings := config.Default()
 	settings.OutputLimit = 8 << 20
 	settings.BufferLimit = 100 << 20

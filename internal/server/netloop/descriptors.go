@@ -11,8 +11,8 @@ type Descriptors struct {
 // One eighth of the descriptors is reserved for the rest of the process. The reserve is clamped to
 // these bounds, and never exceeds half of the limit.
 const (
-	leastReserve = 64
-	mostReserve  = 1024
+	minReserve = 64
+	maxReserve = 1024
 )
 
 // maxLingering is the maximum number of lingering sockets. They do not count toward
@@ -25,6 +25,6 @@ func DivideDescriptors(limit int) Descriptors {
 	if limit <= 0 {
 		return Descriptors{Lingering: maxLingering}
 	}
-	reserve := min(max(leastReserve, min(limit/8, mostReserve)), limit/2)
+	reserve := min(max(minReserve, min(limit/8, maxReserve)), limit/2)
 	return Descriptors{Limit: limit, Clients: max(limit-reserve, 1), Lingering: min(maxLingering, reserve/4)}
 }

@@ -197,12 +197,12 @@ func (d *loopDriver) Stop(ctx context.Context) error {
 			l.post(l.closeStalled)
 		}
 	}
-	cut := func() { // quick, because an iteration blocks for at most one log write
+	closeAll := func() { // quick, because an iteration blocks for at most one log write
 		for _, l := range d.loops {
 			l.end()
 		}
 	}
-	return waitEnded(ctx, &d.wg, closeStalled, cut)
+	return waitEnded(ctx, &d.wg, closeStalled, closeAll)
 }
 
 // drain begins a graceful shutdown of the loop.

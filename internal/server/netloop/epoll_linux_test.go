@@ -66,7 +66,7 @@ func TestEventLoop_RunningOutOfDescriptorsPausesAccepting(t *testing.T) {
 
 // After a loop has exited, its descriptor numbers may be reused for other files, so late calls must
 // not touch them.
-func TestEventLoop_EndedLoopTakesNoMail(t *testing.T) {
+func TestEventLoop_StoppedLoopIgnoresLateCalls(t *testing.T) {
 	l, addr := startLoop(t)
 	client := dial(t, addr)
 	echoes(t, client)

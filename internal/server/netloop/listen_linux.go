@@ -126,13 +126,13 @@ func (l *loop) adopt(fd int) {
 		setKeepalive(fd, idle) // on failure, the listener's options stay in effect
 	}
 	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, l.maxUnsentInKernel()) // fails for Unix sockets
-	ses, refusal := l.opts.Host.Accept(c, remote, local)
+	ses, rejection := l.opts.Host.Accept(c, remote, local)
 	if ses == nil && l.opts.TLS != nil { // sending the reason would require a handshake
 		unix.Close(fd)
 		return
 	}
 	if ses == nil {
-		unix.Write(fd, refusal)
+		unix.Write(fd, rejection)
 		l.linger(c.fd, unix.EPOLL_CTL_ADD)
 		return
 	}

@@ -21,7 +21,7 @@ type Streams struct {
 	wg   sync.WaitGroup
 	// rejections is a semaphore that limits how many rejected clients are being sent an error at a
 	// time.
-	refusals chan struct{}
+	rejections chan struct{}
 
 	accepting     context.Context // canceled by Stop
 	stopAccepting context.CancelFunc
@@ -37,9 +37,9 @@ const streamReadBytes = 16 << 10
 // NewStreams returns a new Streams driver.
 func NewStreams(o Options) *Streams {
 	d := &Streams{
-		opts:     o.withDefaults(),
-		conns:    make(map[*streamConn]struct{}),
-		refusals: make(chan struct{}, o.MaxLingering),
+		opts:       o.withDefaults(),
+		conns:      make(map[*streamConn]struct{}),
+		rejections: make(chan struct{}, o.MaxLingering),
 	}
 	d.accepting, d.stopAccepting = context.WithCancel(context.Background())
 	return d
@@ -90,9 +90,9 @@ func (d *Streams) serve(raw net.Conn, remote, local netip.AddrPort) {
 	if d.opts.TLS != nil && !l.undetected {
 		l.conn = tls.Server(raw, d.opts.TLS)
 	}
-	ses, refusal := d.opts.Host.Accept(l, remote, local)
+	ses, rejection := d.opts.Host.Accept(l, remote, local)
 	if ses == nil {
-		d.refuse(raw, refusal)
+		d.reject(raw, rejection)
 		return
 	}
 	d.begin(l, ses)
@@ -126,19 +126,19 @@ func (d *Streams) begin(l *streamConn, ses Session) {
 
 // reject sends text to a rejected client and closes the connection. If TLS is enabled, it closes
 // the connection without a message, because a handshake would be too expensive.
-func (d *Streams) refuse(raw net.Conn, text []byte) {
+func (d *Streams) reject(raw net.Conn, text []byte) {
 	if d.opts.TLS != nil {
 		raw.Close()
 		return
 	}
 	select {
-	case d.refusals <- struct{}{}:
+	case d.rejections <- struct{}{}:
 	default:
 		raw.Close()
 		return
 	}
 	d.wg.Go(func() {
-		defer func() { raw.Close(); <-d.refusals }()
+		defer func() { raw.Close(); <-d.rejections }()
 		raw.SetWriteDeadline(time.Now().Add(lingerTime))
 		if _, err := raw.Write(text); err == nil {
 			lingerUntilClosed(raw, raw)
@@ -160,8 +160,8 @@ func (d *Streams) Stop(ctx context.Context) error {
 	d.mu.Unlock()
 	d.each((*streamConn).drain)
 	closeStalled := func() { d.each((*streamConn).closeStalled) }
-	cut := func() { d.each((*streamConn).Close) }
-	return errors.Join(err, waitEnded(ctx, &d.wg, closeStalled, cut))
+	closeAll := func() { d.each((*streamConn).Close) }
+	return errors.Join(err, waitEnded(ctx, &d.wg, closeStalled, closeAll))
 }
 
 // each calls f for every connection, without holding d.mu.

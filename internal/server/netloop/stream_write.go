@@ -72,11 +72,11 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	st := l.stash()
 	if out == nil {
 		out = l.unsent.next()
-		l.unsent.took(len(out))
+		l.unsent.consume(len(out))
 	}
 	l.sending = len(out)
 	unread := l.unread(st)
-	l.ses.Unsent(Unsent{Bytes: unread, Refused: l.sending, Enforce: unread > budget.Small})
+	l.ses.Unsent(Unsent{Bytes: unread, Blocked: l.sending, Enforce: unread > budget.Small})
 	st = l.ses.State() // exceeding a limit may have closed the session
 	if st.Is(Abrupt) {
 		return nil, true
@@ -142,7 +142,7 @@ func (l *streamConn) fail() {
 // host and closes it.
 func (l *streamConn) end() {
 	l.currentConn().Close()
-	l.breakOff()
+	l.markBroken()
 	<-l.gone
 	d := l.driver
 	d.mu.Lock()

@@ -25,7 +25,7 @@ const (
 	detachTimeout  = time.Millisecond
 	// maxDetached limits the number of detached sessions per loop, because their goroutines compete
 	// with the rest of the node for CPU time.
-	mostDetached = 64
+	maxDetached = 64
 )
 
 // detachment queues the results and calls that arrive for a session while it is detached.
@@ -48,7 +48,7 @@ type iterationRest struct {
 func (c *conn) enter() (step uint64) {
 	l := c.loop
 	c.lend()
-	if l.ending || l.detached == mostDetached {
+	if l.ending || l.detached == maxDetached {
 		return 0
 	}
 	l.rest.running = c

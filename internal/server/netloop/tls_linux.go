@@ -41,7 +41,7 @@ const (
 	tlsWriteBytes = 64 << 10
 	// maxSealed limits the encrypted output that may be queued. It protects against a client that
 	// keeps requesting key updates without reading the responses. Such a client is disconnected.
-	mostSealed = 2 * tlsWriteBytes
+	maxSealed = 2 * tlsWriteBytes
 )
 
 // readTLS implements read for a TLS connection.
@@ -75,7 +75,7 @@ func (c *conn) decrypt() {
 		// The client sent close_notify. Post the hang-up instead of calling it after Input, because
 		// this goroutine may lose the loop during Input.
 		c.post(c.hangUp)
-	case err != nil || len(t.sealed) > mostSealed:
+	case err != nil || len(t.sealed) > maxSealed:
 		c.end()
 		return
 	}
@@ -140,7 +140,7 @@ func (c *conn) flush() bool {
 	case n == len(sealed):
 		t.sealed = nil
 		c.loop.spare.keep(sealed)
-	case cap(sealed) > mostSealed: // do not let a slow client pin a large pooled buffer
+	case cap(sealed) > maxSealed: // do not let a slow client pin a large pooled buffer
 		t.sealed = bytes.Clone(sealed[n:])
 		c.loop.spare.keep(sealed)
 	default:

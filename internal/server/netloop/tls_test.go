@@ -155,7 +155,7 @@ func TestTLS_SlowReaderGetsEverythingAndThenCloseNotify(t *testing.T) {
 
 // crypto/tls returns io.EOF both for close_notify and for a socket that is closed between two
 // records. To tell them apart, the test counts the raw bytes.
-func TestTLS_StopSendsCloseNotifyAndEndsHandshakes(t *testing.T) {
+func TestTLS_StopSendsCloseNotifyAndAbortsHandshakes(t *testing.T) {
 	onTLS(t, nil, func(t *testing.T, d Driver, addr netip.AddrPort) {
 		dial(t, addr).Write([]byte{22}) // the first byte of a handshake
 		socket := dial(t, addr)
@@ -174,7 +174,7 @@ func TestTLS_StopSendsCloseNotifyAndEndsHandshakes(t *testing.T) {
 	})
 }
 
-func TestTLS_DamagedRecordEndsTheConnection(t *testing.T) {
+func TestTLS_CorruptRecordClosesTheConnection(t *testing.T) {
 	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		socket := &heldBack{Conn: dial(t, addr)}
 		conn := tls.Client(socket, trusting())
@@ -204,7 +204,7 @@ func TestTLS_HandshakeHasATimeLimit(t *testing.T) {
 	})
 }
 
-func TestTLS_ClientNeedsItsCertificate(t *testing.T) {
+func TestTLS_RequiresATrustedClientCertificate(t *testing.T) {
 	cert, pool := selfSigned(t)
 	outsider, _ := selfSigned(t)
 	require := func(o *Options) { o.TLS.ClientAuth, o.TLS.ClientCAs = tls.RequireAndVerifyClientCert, pool }
@@ -282,7 +282,7 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 // A plaintext client must receive the tlsRequired message. The long request is still arriving when
 // the server replies, so closing the socket immediately would reset the connection and lose the
 // reply.
-func TestTLS_ClientWithoutTLSIsToldSo(t *testing.T) {
+func TestTLS_PlaintextClientReceivesAnError(t *testing.T) {
 	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		for _, request := range []string{"PING\r\n", "\xd6VDB\x01", strings.Repeat("GET k\r\n", 50_000)} {
 			socket := dial(t, addr)

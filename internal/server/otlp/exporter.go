@@ -17,12 +17,12 @@ const (
 	// queueLength is the maximum number of queued spans. Additional spans are dropped.
 	queueLength = 4096
 	// maxSpansPerPost is the maximum number of spans in one HTTP request.
-	spansAtOnce = 512
+	maxSpansPerPost = 512
 	// sendEvery is the interval at which accumulated spans are sent, even if there are too few to
 	// fill a request.
 	sendEvery = time.Second
 	// sendTimeout is the timeout for one HTTP request.
-	sendWithin = 5 * time.Second
+	sendTimeout = 5 * time.Second
 	// warnEvery is the minimum interval between warnings about the collector.
 	warnEvery = time.Minute
 )
@@ -60,7 +60,7 @@ func New(o Options) (*Exporter, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &Exporter{
-		o: o, endpoint: u.JoinPath("v1/traces"), client: http.Client{Timeout: sendWithin},
+		o: o, endpoint: u.JoinPath("v1/traces"), client: http.Client{Timeout: sendTimeout},
 		queue: make(chan Span, queueLength), stop: cancel, closing: make(chan struct{}), done: make(chan struct{}),
 	}
 	go e.run(ctx)
@@ -110,7 +110,7 @@ func (e *Exporter) run(ctx context.Context) {
 	}
 	add := func(s Span) {
 		spans = append(spans, s)
-		if len(spans) == spansAtOnce {
+		if len(spans) == maxSpansPerPost {
 			send()
 		}
 	}

@@ -77,7 +77,7 @@ func TestExporter_SpansReachTheCollector(t *testing.T) {
 	}
 }
 
-func TestExporter_MissingCollectorHoldsNobodyUp(t *testing.T) {
+func TestExporter_UnresponsiveCollectorDoesNotBlockCallers(t *testing.T) {
 	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
@@ -87,7 +87,7 @@ func TestExporter_MissingCollectorHoldsNobodyUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range queueLength + 2*spansAtOnce {
+	for range queueLength + 2*maxSpansPerPost {
 		e.Add(Span{})
 	}
 	if e.dropped.Load() == 0 {
@@ -98,7 +98,7 @@ func TestExporter_MissingCollectorHoldsNobodyUp(t *testing.T) {
 	e.Close(ctx)
 }
 
-func TestExporter_OnlyTraceContextsAreRead(t *testing.T) {
+func TestExporter_ValidatesTraceContextsAndEndpoints(t *testing.T) {
 	for _, text := range []string{
 		"", "00", context1 + "-", strings.ToUpper(context1[:3]) + "x" + context1[4:], "ff" + context1[2:], strings.Replace(context1, "00f067aa0ba902b7", "0000000000000000", 1),
 		"00-00000000000000000000000000000000-00f067aa0ba902b7-01",

@@ -34,7 +34,7 @@ type phase uint8
 const (
 	unsent   phase = iota
 	sent           // an attempt is in progress, on this node or another
-	answered       // the attempt has ended, but its result is not accepted yet
+	replied        // the attempt has ended, but its result is not accepted yet
 	pausing        // a timer will start the next attempt; see handover.go
 	retrying       // a worker owns the request
 	finished
@@ -166,7 +166,7 @@ func (p *partitionRequest) handleReturn() {
 	if p.local.running && !p.resumeLocally() {
 		return
 	}
-	p.phase = answered
+	p.phase = replied
 	f.conn.cluster.sessions.release(&f.prevKey)
 	if !p.executed() {
 		p.recordFailure()
@@ -247,9 +247,9 @@ func (p *partitionRequest) acceptOrRetry() {
 		p.begin()
 	case p.needsCoordinator, p.streamed && time.Now().Before(p.parent.deadline):
 		p.begin()
-	case p.refusedWith(request.ErrHandover), p.refusedWith(request.ErrPushPending):
+	case p.rejectedWith(request.ErrHandover), p.rejectedWith(request.ErrPushPending):
 		p.pauseForHandover()
-	case p.lacksTimeToRetry():
+	case p.tooLateToRetry():
 		p.accept()
 	default:
 		p.retry()
@@ -259,19 +259,19 @@ func (p *partitionRequest) acceptOrRetry() {
 // isUnavailable reports whether the request was rejected because its partition has no leader, and
 // it is certain that no attempt has executed it.
 func (p *partitionRequest) isUnavailable() bool {
-	return p.phase == answered && !p.mayHaveExecuted && p.err == nil && p.reply.Status == wire.Unavailable
+	return p.phase == replied && !p.mayHaveExecuted && p.err == nil && p.reply.Status == wire.Unavailable
 }
 
 // tooLateToRetry reports whether a write was rejected as unavailable and there is not enough time
 // left for another attempt. If the deadline interrupted that attempt, a definite failure would turn
 // into an unknown outcome.
-func (p *partitionRequest) lacksTimeToRetry() bool {
+func (p *partitionRequest) tooLateToRetry() bool {
 	if !p.isUnavailable() || !p.req.Writes() || p.extraWait() > 0 {
 		return false
 	}
 	timeout := p.parent.conn.cluster.RequestTimeout()
 	left := time.Until(p.parent.deadline)
-	return left < retry.TimeForAnswer(timeout, timeout-left)
+	return left < retry.TimeForReply(timeout, timeout-left)
 }
 
 // accept finishes the request with its current result. The exception is a NOSCRIPT error for a
@@ -323,20 +323,20 @@ func (p *partitionRequest) giveUp(err *wire.Error) {
 	p.dropReply()
 	p.err = err
 	if p.mayHaveExecuted {
-		p.err = errUnanswered
+		p.err = errNoReply
 	}
 }
 
 // Errors for partition requests. The values are shared and must not be modified.
 var (
-	errLate       = wire.NewError(wire.Timeout, wire.Timeout.Description())
-	errUnanswered = wire.NewError(wire.UnknownOutcome, wire.UnknownText("the cluster did not respond"))
+	errTimeout = wire.NewError(wire.Timeout, wire.Timeout.Description())
+	errNoReply = wire.NewError(wire.UnknownOutcome, wire.UnknownText("the cluster did not respond"))
 )
 
 // retry passes the request to a worker, which continues in Run.
 func (p *partitionRequest) retry() {
 	f := p.parent
-	p.keyReserved = p.refusedWith(request.ErrKeyReserved)
+	p.keyReserved = p.rejectedWith(request.ErrKeyReserved)
 	p.unavailableErr = nil
 	if p.isUnavailable() {
 		p.unavailableErr, _ = errors.AsType[*wire.Error](p.failure())
@@ -395,7 +395,7 @@ func (p *partitionRequest) send(deadline time.Time) {
 		defer cancel()
 	}
 	if !time.Now().Before(deadline) {
-		p.giveUp(cmp.Or(p.unavailableErr, errLate))
+		p.giveUp(cmp.Or(p.unavailableErr, errTimeout))
 		return
 	}
 	if f.ownDeadline || f.isRESP {
@@ -413,7 +413,7 @@ func (p *partitionRequest) send(deadline time.Time) {
 	wasAtCoordinator := p.goesToCoordinator()
 	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.mayHaveExecuted)
 	if f.waiter != nil && errors.Is(p.err, client.ErrCanceled) && !errors.Is(p.err, client.ErrUnknownOutcome) {
-		p.err = errLate // see StopRetrying
+		p.err = errTimeout // see StopRetrying
 	}
 	if p.err != nil && p.unavailableErr != nil && statusOf(&p.reply, p.err) == wire.Timeout {
 		// Nothing was executed, and the earlier error explains why.

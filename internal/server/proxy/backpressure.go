@@ -56,13 +56,13 @@ func (a replyAllowance) discards(replyBytes int, failed bool) bool {
 // their replies. The budget is a quarter of output-limit, or a quarter of buffer-limit divided
 // evenly among all connections, whichever is smaller.
 func (c *ConnBackend) windowSize() (requests int, budget int64) {
-	most := maxForwards
+	limit := maxForwards
 	if c.native {
-		most = MaxNativeForwards
+		limit = MaxNativeForwards
 	}
 	settings := c.proxy.Live.Current()
 	budget = min(settings.OutputLimit/4, settings.BufferBase()/4/max(c.proxy.Connections(), 1))
-	return c.window.Size(most, budget), budget
+	return c.window.Size(limit, budget), budget
 }
 
 // newAllowance returns the allowance for a new request. If no earlier reply is outstanding, the
@@ -76,12 +76,12 @@ func (c *ConnBackend) newAllowance() replyAllowance {
 // setReplyLimit sets the reply limit for the next attempt. The limit is lifted when it is a single
 // read's turn, but never for a bundle of reads.
 func (p *partitionRequest) setReplyLimit() {
-	const most = 1 << 30
+	const maxLimit = 1 << 30
 	f := p.parent
 	p.req.Flags &^= wire.FlagReplyLimit
 	if p.mayLimitReply() && (!f.hasTurn || len(f.members) > 0) {
 		p.req.Flags |= wire.FlagReplyLimit
-		p.req.ReplyLimit = uint32(min(int64(f.share)*int64(1+len(f.members)), most))
+		p.req.ReplyLimit = uint32(min(int64(f.share)*int64(1+len(f.members)), maxLimit))
 	}
 }
 
@@ -103,7 +103,7 @@ func (p *partitionRequest) exceededReplyLimit() bool {
 
 // retryIfTooLarge checks whether a read's reply exceeded its limit. If so, it discards the reply,
 // schedules a retry for the request's turn and returns true.
-func (f *forwardedRequest) repeatIfTooLarge() bool {
+func (f *forwardedRequest) retryIfTooLarge() bool {
 	p := &f.parts[0]
 	exceeded := f.scope == unordered && f.discards(len(p.reply.Body), request.ErrorCode(p.replyInRESP()) != "")
 	for i := range f.parts {

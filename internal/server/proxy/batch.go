@@ -85,7 +85,7 @@ func (b *dividedBatch) add(index int, op *request.Op, partition int) {
 func (b *dividedBatch) complete(f *forwardedRequest) {
 	var head wire.Response
 	var firstFailure error
-	answered := 0
+	succeeded := 0
 	for i, s := range b.subBatches {
 		p := &f.parts[i]
 		err := p.failure()
@@ -93,8 +93,8 @@ func (b *dividedBatch) complete(f *forwardedRequest) {
 			err = b.decode(s, p.reply.Body)
 		}
 		if err == nil {
-			joinHead(&head, &p.reply, answered == 0)
-			answered++
+			joinHead(&head, &p.reply, succeeded == 0)
+			succeeded++
 			continue
 		}
 		firstFailure = cmp.Or(firstFailure, err)
@@ -109,7 +109,7 @@ func (b *dividedBatch) complete(f *forwardedRequest) {
 	}
 	tooLarge := size > int(f.conn.proxy.Limits.MaxFrame)-wire.FrameOverhead
 	switch {
-	case answered == 0:
+	case succeeded == 0:
 		f.clientReply.Err = NativeError(firstFailure)
 	case tooLarge && b.reads:
 		f.clientReply.Err = request.ErrFrameSize

@@ -51,7 +51,7 @@ const (
 	awaitPause = 50 * time.Millisecond
 	// pollGrace is how long after a command's timeout the proxy keeps waiting for the replies to
 	// its polls.
-	proofTime = request.MaxTimeoutSlack + 100*time.Millisecond
+	pollGrace = request.MaxTimeoutSlack + 100*time.Millisecond
 	// withdrawTime is the timeout for the request that cancels a long poll.
 	withdrawTime = time.Second
 	// forever is used as the timeout of a command that blocks indefinitely.
@@ -78,7 +78,7 @@ type waiter struct {
 	// resolved is false as long as the command contains IDs that depend on the current data, such
 	// as $ in XREAD.
 	resolved bool
-	refusal  []byte
+	errReply []byte
 
 	// local is the command's entry in the local engine's wait queues, or nil if it is not waiting
 	// there.
@@ -92,9 +92,9 @@ type waiter struct {
 	// fastPath is the command reduced to the leading keys that share a partition, such as BLPOP a
 	// for BLPOP a b. It is tried first, because it does not need the coordinator. It is nil if no
 	// such reduction applies.
-	shortcut [][]byte
+	fastPath [][]byte
 
-	shortcutDue, commandDue bool // attempts that Next still has to return
+	fastPathDue, commandDue bool // attempts that Next still has to return
 	tried                   bool // Next has returned or skipped the full command
 	provenEmpty             bool // the leaders confirmed that the keys were empty
 	// sawElement is set once a leader has reported that an element is available for the command.
@@ -119,11 +119,11 @@ type source struct {
 
 // Values of source.state.
 const (
-	sourceIdle     = iota
-	sourceWaiting  // a long poll is in progress
-	sourceAnswered // the poll has returned, and an attempt is due
-	sourceExpired  // the command timed out, and the state of the keys is unknown
-	sourceEmpty    // the command timed out, and the leader confirmed empty keys
+	sourceIdle    = iota
+	sourceWaiting // a long poll is in progress
+	sourceReady   // the poll has returned, and an attempt is due
+	sourceExpired // the command timed out, and the state of the keys is unknown
+	sourceEmpty   // the command timed out, and the leader confirmed empty keys
 )
 
 // Await implements request.Backend.
@@ -136,7 +136,7 @@ func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	isLastID := func(arg []byte) bool { return string(arg) == "$" }
 	w.resolved = cmd.Spec.Tag != command.TagXRead || !slices.ContainsFunc(cmd.Args, isLastID)
 	w.tried = c.idleKeys != 0 && c.idleKeys == w.fingerprint()
-	w.shortcutDue = !w.tried
+	w.fastPathDue = !w.tried
 	w.commandDue = !w.tried
 	c.blocked = w
 	return w
@@ -154,12 +154,12 @@ func (w *waiter) fingerprint() uint64 {
 
 // Next implements request.Waiter. It returns the arguments for the next attempt, or an error reply
 // that ends the command. If both are nil, the caller waits until it is woken.
-func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
+func (w *waiter) Next(now int64) (args [][]byte, errReply []byte) {
 	switch {
 	case w.resolving.Load():
 		return nil, nil
-	case w.refusal != nil:
-		return nil, w.refusal
+	case w.errReply != nil:
+		return nil, w.errReply
 	case !w.resolved:
 		w.resolved = true
 		w.resolving.Store(true)
@@ -172,11 +172,11 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 	if w.local != nil {
 		// Check leadership again after calling Next. The engine reports a leader change only to
 		// waiters that are already in its queues, so an earlier check could miss one.
-		if args, refusal = w.local.Next(now); w.isForThisNode() {
+		if args, errReply = w.local.Next(now); w.isForThisNode() {
 			if args != nil {
 				w.sawElement.Store(true)
 			}
-			return args, refusal
+			return args, errReply
 		}
 		w.local.Leave(false)
 		w.local = nil
@@ -188,11 +188,11 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 		w.pollSources()
 	}
 	switch {
-	case w.shortcutDue && w.shortcut != nil:
-		w.shortcutDue = false
-		return w.shortcut, nil
+	case w.fastPathDue && w.fastPath != nil:
+		w.fastPathDue = false
+		return w.fastPath, nil
 	case w.commandDue:
-		w.shortcutDue = false
+		w.fastPathDue = false
 		w.commandDue = false
 		w.tried = true
 		return w.cmd.Args, nil
@@ -257,7 +257,7 @@ func (w *waiter) findSources(slots *ring.Table) {
 		for leading < len(groups[0]) && groups[0][leading] == leading {
 			leading++
 		}
-		w.shortcut = spec.Wait.Narrow(keys, groups[0][:leading])
+		w.fastPath = spec.Wait.Narrow(keys, groups[0][:leading])
 	}
 }
 
@@ -265,8 +265,8 @@ func (w *waiter) findSources(slots *ring.Table) {
 // poll for each idle source.
 func (w *waiter) pollSources() {
 	for i, s := range w.sources {
-		if s.state.CompareAndSwap(sourceAnswered, sourceIdle) {
-			w.shortcutDue = w.shortcutDue || i == 0
+		if s.state.CompareAndSwap(sourceReady, sourceIdle) {
+			w.fastPathDue = w.fastPathDue || i == 0
 			w.commandDue = true
 		}
 	}
@@ -317,7 +317,7 @@ func (w *waiter) StopRetrying() {
 // retried indefinitely, so it must not rely on the permissions that the user had when it started.
 // It is safe to call concurrently during an attempt.
 func (w *waiter) isAuthorized() bool {
-	return w.conn.client.PresentUser().Authorize(w.cmd.Spec, w.cmd.Args, auth.AnyDatabase) == nil
+	return w.conn.client.CurrentUser().Authorize(w.cmd.Spec, w.cmd.Args, auth.AnyDatabase) == nil
 }
 
 // Waits implements request.Waiter.
@@ -391,7 +391,7 @@ func (w *waiter) Run() {
 	if err := w.resolveIDs(); err != nil {
 		var reply resp.Writer
 		WriteError(&reply, err)
-		w.refusal = reply.Buf
+		w.errReply = reply.Buf
 	}
 	w.resolving.Store(false)
 	w.wake()
@@ -416,7 +416,7 @@ func (s *source) Run() {
 		// FlagTimeLimit prevents the Go client from replacing the deadline.
 		req.Flags |= wire.FlagDeadline | wire.FlagTimeLimit
 		req.DeadlineMs = uint32((left + request.AwaitMargin).Milliseconds() + 1)
-		timeout = left + proofTime
+		timeout = left + pollGrace
 	}
 	reply, err := w.send(s.ctx, timeout, s.key, req)
 	abandoned := err != nil && (endsAtTimeout || s.ctx.Err() != nil)
@@ -433,7 +433,7 @@ func (s *source) Run() {
 	case !hasElement && endsAtTimeout && !time.Now().Before(w.until):
 		s.state.Store(sourceExpired)
 	default:
-		s.state.Store(sourceAnswered)
+		s.state.Store(sourceReady)
 	}
 	w.wake()
 	if hasElement && s.reservesElement {

@@ -53,14 +53,14 @@ func (p *partitionRequest) sendBehindBulkJobs() {
 	}
 	for {
 		p.send(deadline)
-		p.keyReserved = p.refusedWith(request.ErrKeyReserved)
+		p.keyReserved = p.rejectedWith(request.ErrKeyReserved)
 		status := statusOf(&p.reply, p.err)
-		refused := status == wire.Busy || status == wire.Unavailable || status == wire.Timeout
+		rejected := status == wire.Busy || status == wire.Unavailable || status == wire.Timeout
 		// An unknown outcome can be retried only if the write carries the proxy's own idempotency
 		// key.
-		repeatable := refused || (p.mayHaveExecuted && status == wire.UnknownOutcome)
+		retryable := rejected || (p.mayHaveExecuted && status == wire.UnknownOutcome)
 		outOfTime := time.Until(deadline) < timeout/2
-		if !repeatable || !outOfTime {
+		if !retryable || !outOfTime {
 			return
 		}
 		if extra := p.extraWait(); extra == 0 || time.Since(f.deadline) > extra {

@@ -74,14 +74,14 @@ func (c *ConnBackend) mayBundle(in *arrival) bool {
 		// safely run again.
 		hasOwnOutcome := in.writes || len(in.Checks) > 0 || in.ScriptCalls != nil
 		isShort := len(in.Commands) <= maxBundled && !slices.ContainsFunc(in.Commands, c.takesLongToCompile)
-		return in.serial && !hasOwnOutcome && isShort && in.IsPlainRead() && c.jobsTakeAnything()
+		return in.serial && !hasOwnOutcome && isShort && in.IsPlainRead() && c.mixedJobsEnabled()
 	case in.shape == message:
 		return false
 	case in.serial:
 		return true
 	case in.scope < 0 && !in.crossPartition, in.AtLeader, c.blocked != nil:
 		return false
-	case in.FirstSpec().Role == command.RoleRefused:
+	case in.FirstSpec().Role == command.RoleRejected:
 		return false
 	}
 	// Exclude long writes, because all replies in a log entry share one size limit.
@@ -139,7 +139,7 @@ func (f *forwardedRequest) accepts(in *arrival) bool {
 	case f.onlyShortWrites && in.isShortWrite() && !needsHandover:
 		return true
 	}
-	return in.streams && c.order.serial.wrote && c.jobsTakeAnything()
+	return in.streams && c.order.serial.wrote && c.mixedJobsEnabled()
 }
 
 // addToBundle adds a request to the bundle at the tail of its queue and defers its reply. It
@@ -212,7 +212,7 @@ func (f *forwardedRequest) beginEnvelope() {
 	first, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0])
 	head := envelopeHead
 	if f.serial && f.user != nil {
-		head = request.WrapRights(f.user, f.conn.address, head)
+		head = request.WrapPermissions(f.user, f.conn.address, head)
 	}
 	req.Body = wire.AppendCommand(req.Body[:0], uint8(f.proto), head)
 	f.args = len(head)
@@ -286,7 +286,7 @@ var sharedLimits = [][]byte{replyLimitText, []byte(command.ErrWorkLimit.Text)}
 // rejectedAsBundle reports whether a bundle failed in such a way that its commands might succeed
 // individually. In that case, none of its writes has been executed. This happens, for example, if
 // memory is full but one of the commands is a DEL, or if the partition has been split.
-func (p *partitionRequest) refusedAsBundle() bool {
+func (p *partitionRequest) rejectedAsBundle() bool {
 	switch {
 	case len(p.parent.members) == 0, p.mayHaveExecuted, p.err != nil:
 		return false

@@ -35,7 +35,7 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 
 	// Encode the request. To take part in a stream, a job without keys needs a fixed partition that
 	// stores its reply, so pin it to partition 0.
-	hasPredecessor := c.order.last[to.scope] != nil && in.streams && to.serial && c.jobsTakeAnything()
+	hasPredecessor := c.order.last[to.scope] != nil && in.streams && to.serial && c.mixedJobsEnabled()
 	pinned := to.partition == AnyPartition && (hasPredecessor || in.shape == message)
 	if pinned {
 		to.partition = 0
@@ -406,7 +406,7 @@ func (c *ConnBackend) wrap(r *request.Request) [][]byte {
 	if r.User == nil {
 		return args
 	}
-	return request.WrapRights(r.User, c.address, args)
+	return request.WrapPermissions(r.User, c.address, args)
 }
 
 // track supports client-side caching. It registers the keys that the request is about to read, so

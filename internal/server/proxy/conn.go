@@ -203,7 +203,7 @@ func (c *ConnBackend) startForwarding(
 	if !r.Ordered() {
 		return c.forwardFrame(r, slots, out)
 	}
-	c.forgetOldPipeline()
+	c.resetOldPipeline()
 	to := routeOf(r, slots)
 	to.onePartition = to.scope >= 0
 	if r.Form == request.Single && r.FirstSpec().Has(command.QueriesIndex) {

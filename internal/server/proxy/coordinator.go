@@ -115,7 +115,7 @@ func (f *forwardedRequest) changesDestinationOften() bool {
 // qualifies only if its earlier attempts were jobs too (see chooseJobOrDirect).
 func (p *partitionRequest) mayGoViaCoordinator() bool {
 	// A coordinator from an older release would ignore wire.FlagHandover.
-	if len(p.parent.marked) > 0 && !p.parent.conn.jobsTakeAnything() {
+	if len(p.parent.marked) > 0 && !p.parent.conn.mixedJobsEnabled() {
 		return false
 	}
 	return !p.failedViaCoordinator && (p.key.session == nil || p.req.OpFlags&wire.CommandJob != 0)

@@ -54,7 +54,7 @@ func (k *failedScopes) includes(s scope) bool {
 // unknown outcome. It is called before a PUBLISH, which might otherwise announce a write that never
 // happened.
 func (c *ConnBackend) CheckEarlierWrites() error {
-	c.forgetOldPipeline()
+	c.resetOldPipeline()
 	if c.order.failed.includes(allPartitions) {
 		return RESPError(errSkipped)
 	}
@@ -63,7 +63,7 @@ func (c *ConnBackend) CheckEarlierWrites() error {
 
 // resetOldPipeline clears the failed scopes if the client has started a new pipeline, and clears
 // the serial state if the connection is idle.
-func (c *ConnBackend) forgetOldPipeline() {
+func (c *ConnBackend) resetOldPipeline() {
 	state := c.client.State()
 	if now := state.Pipelines.Load(); c.order.failed.pipeline != now {
 		c.order.failed = failedScopes{pipeline: now}
@@ -106,7 +106,7 @@ func (c *ConnBackend) skipSuccessors(f *forwardedRequest) {
 	if !f.parts[0].req.Writes() || c.client.State().Unread.Load() == 0 {
 		return
 	}
-	c.forgetOldPipeline()
+	c.resetOldPipeline()
 	c.order.failed.add(f.scope)
 	c.order.failed.writes |= f.writes
 }

@@ -13,7 +13,7 @@ import (
 // another client's function call. For any other request, complete is returned unchanged.
 func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(*forwardedRequest) {
 	spec := r.FirstSpec()
-	if spec.Tag != command.TagFunctionStats || r.Rights().MayAdmin() {
+	if spec.Tag != command.TagFunctionStats || r.Permissions().MayAdmin() {
 		return complete
 	}
 	return func(f *forwardedRequest) {

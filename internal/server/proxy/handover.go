@@ -33,7 +33,7 @@ type handover struct {
 	marked    []int    // positions of the marked commands; only a bundle has several
 	probeKeys [][]byte // keys to pass to awaitHandover if onWorker is set
 
-	firstRefusal  time.Time // zero if the request has not had to wait
+	firstRejected time.Time // zero if the request has not had to wait
 	fetchingSince time.Time // time of the first request.ErrHandover
 }
 
@@ -44,7 +44,7 @@ func (f *forwardedRequest) protectKeys(keys [][]byte) {
 		return
 	}
 	f.probeKeys = keys
-	f.onWorker = f.onWorker || (f.parts[0].destination() == atCoordinator && !f.conn.jobsTakeAnything())
+	f.onWorker = f.onWorker || (f.parts[0].destination() == atCoordinator && !f.conn.mixedJobsEnabled())
 	if !f.onWorker {
 		f.marked = []int{0}
 	}
@@ -64,7 +64,7 @@ func (p *partitionRequest) uncheckedAtCoordinator() bool {
 func (p *partitionRequest) setHandoverFlag() {
 	f := p.parent
 	p.req.Flags &^= wire.FlagHandover
-	overdue := !f.firstRefusal.IsZero() && time.Since(f.firstRefusal) > request.MaxHandover
+	overdue := !f.firstRejected.IsZero() && time.Since(f.firstRejected) > request.MaxHandover
 	if len(f.marked) == 0 || p.mayHaveExecuted || overdue {
 		return
 	}
@@ -75,17 +75,17 @@ func (p *partitionRequest) setHandoverFlag() {
 }
 
 // rejectedWith reports whether the last attempt was rejected with the given error.
-func (p *partitionRequest) refusedWith(busy request.Busy) bool {
+func (p *partitionRequest) rejectedWith(busy request.Busy) bool {
 	return p.reply.Status == wire.Busy && string(p.reply.Body) == string(busy)
 }
 
 // pauseForHandover schedules a retry after the leader has rejected a marked request.
 func (p *partitionRequest) pauseForHandover() {
 	f := p.parent
-	if f.firstRefusal.IsZero() {
-		f.firstRefusal = time.Now()
+	if f.firstRejected.IsZero() {
+		f.firstRejected = time.Now()
 	}
-	if f.fetchingSince.IsZero() && p.refusedWith(request.ErrHandover) {
+	if f.fetchingSince.IsZero() && p.rejectedWith(request.ErrHandover) {
 		f.fetchingSince = time.Now()
 	}
 	p.phase = pausing

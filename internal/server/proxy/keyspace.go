@@ -123,7 +123,7 @@ func (b *background) Resume(*request.Reply, int64) (complete bool) {
 		return false
 	}
 	if b.share > 0 {
-		b.conn.window.Note(len(b.later.W.Buf))
+		b.conn.window.Record(len(b.later.W.Buf))
 	}
 	b.conn.releasePending(1)
 	return true

@@ -29,8 +29,8 @@ func (c *Cluster) UnreachableLeader() string {
 
 // SinceLastProbe returns how long this router has been trying to reach any partition leader without
 // success. It returns 0 if the latest probe reached one.
-func (c *Cluster) ProofAge() time.Duration {
-	if since := c.unanswered.Load(); since != nil {
+func (c *Cluster) SinceLastProbe() time.Duration {
+	if since := c.outageSince.Load(); since != nil {
 		return time.Since(*since)
 	}
 	return 0
@@ -42,10 +42,10 @@ func (c *Cluster) probeLeaders(db *client.Client) {
 	var failingSince map[string]time.Time // keyed by address
 	for timeutil.Sleep(c.ctx, c.o.Poll) {
 		started := time.Now()
-		c.unanswered.CompareAndSwap(nil, &started)
+		c.outageSince.CompareAndSwap(nil, &started)
 		stillFailing := map[string]time.Time{}
 		unreachable := ""
-		for _, address := range c.silentLeaders(db) {
+		for _, address := range c.failingLeaders(db) {
 			since := cmp.Or(failingSince[address], started)
 			stillFailing[address] = since
 			if time.Since(since) >= unreachableAfter {
@@ -59,7 +59,7 @@ func (c *Cluster) probeLeaders(db *client.Client) {
 
 // failingLeaders pings the leaders that are marked as up, and returns the addresses of those that
 // do not respond in time.
-func (c *Cluster) silentLeaders(db *client.Client) (silent []string) {
+func (c *Cluster) failingLeaders(db *client.Client) (silent []string) {
 	ctx, cancel := context.WithTimeout(c.ctx, pollTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -69,7 +69,7 @@ func (c *Cluster) silentLeaders(db *client.Client) (silent []string) {
 			err := db.Ping(ctx, client.WithNode(address))
 			failed := errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrUnavailable)
 			if err == nil {
-				c.unanswered.Store(nil)
+				c.outageSince.Store(nil)
 			}
 			// Check again, because the cluster may have marked the node as down while the PING was
 			// in flight.

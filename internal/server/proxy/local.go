@@ -164,7 +164,7 @@ func (p *partitionRequest) resumeLocally() (complete bool) {
 	p.reply = out.Head
 	p.reply.Body = out.W.Buf
 	if out.Err != nil {
-		p.setLocalRefusal(out.Err)
+		p.setLocalError(out.Err)
 	}
 	state := retry.State{Outcome: retry.Replied, Status: p.reply.Status}
 	p.retriable = state.Retriable(retry.Request{Writes: p.req.Writes(), Numbered: true}, true)
@@ -178,7 +178,7 @@ func (p *partitionRequest) resumeLocally() (complete bool) {
 
 // setLocalError converts an engine error into the response that a remote node would have sent for
 // it.
-func (p *partitionRequest) setLocalRefusal(err error) {
+func (p *partitionRequest) setLocalError(err error) {
 	p.dropReply()
 	if own, ok := errors.AsType[*resp.Error](err); ok {
 		var w resp.Writer

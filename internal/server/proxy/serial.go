@@ -155,7 +155,7 @@ func (c *ConnBackend) mayFailWithWrites(r *request.Request) bool {
 // applies to VEGA VERSION, which would not see their writes, and to commands that are not allowed
 // in a transaction, which a job cannot execute.
 func differsInJob(cmd request.Command) bool {
-	return cmd.Spec.Role == command.RoleRefused || (cmd.Spec.Has(command.Unbatched) && !cmd.Spec.MayWrite())
+	return cmd.Spec.Role == command.RoleRejected || (cmd.Spec.Has(command.Unbatched) && !cmd.Spec.MayWrite())
 }
 
 // stalls reports whether a new request for a partition's queue would have to wait behind a request
@@ -206,7 +206,7 @@ func (c *ConnBackend) repliesFitLog() bool { return c.window.Largest <= request.
 // of commands. This requires that all nodes limit the replies of a bundle that runs as a job,
 // reject a marked request if they cannot check for blocked clients (handover.go), and accept
 // keyless jobs in a stream.
-func (c *ConnBackend) jobsTakeAnything() bool {
+func (c *ConnBackend) mixedJobsEnabled() bool {
 	return c.cluster.Version().Current() >= clusterversion.V4
 }
 
@@ -215,13 +215,13 @@ func (c *ConnBackend) jobsTakeAnything() bool {
 // writes have committed. Otherwise, the caller must wait for the pending requests and then publish
 // the message itself.
 func (c *ConnBackend) SerializesMessage() bool {
-	c.forgetOldPipeline()
+	c.resetOldPipeline()
 	c.InterruptReads()
 	s := &c.order.serial
 	if c.pending > 0 && s.shape != message {
 		s.begin(1) // keeps the result stable if the caller has to wait and ask again
 	}
-	return s.left > 0 && c.jobsTakeAnything()
+	return s.left > 0 && c.mixedJobsEnabled()
 }
 
 // publishIfRejected handles a PUBLISH whose job was rejected by the log, for example because the

@@ -28,7 +28,7 @@ type writeKey struct {
 // take allocates a new key from the session in. It returns the zero key if that session is full or
 // too old. If in is nil, take uses the current session, and starts a new one if necessary.
 func (s *sessions) take(in *retry.Session, view *View, now time.Time) (key writeKey, acknowledged uint64) {
-	usable := func(s *retry.Session) bool { return s != nil && !s.Full() && s.Joins(retry.DefaultAges(), now) }
+	usable := func(s *retry.Session) bool { return s != nil && !s.Full() && s.AcceptsWrites(retry.DefaultAges(), now) }
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -67,10 +67,10 @@ func (s *sessions) release(key *writeKey) {
 }
 
 // retire stops using a session for new writes after a node has rejected it.
-func (s *sessions) retire(refused *retry.Session) {
+func (s *sessions) retire(rejected *retry.Session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.current == refused {
+	if s.current == rejected {
 		s.current = nil
 	}
 }

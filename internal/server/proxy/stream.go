@@ -78,11 +78,11 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	if !f.continuesStream() || f.skipped || prev.depth >= c.maxDepth || c.closed() {
 		return false
 	}
-	if !prev.firstRefusal.IsZero() { // the predecessor is waiting for a handover
+	if !prev.firstRejected.IsZero() { // the predecessor is waiting for a handover
 		return false
 	}
 	before := &prev.parts[0]
-	needsAttempt := p.phase == unsent || (p.phase == answered && !p.hasFinalResult())
+	needsAttempt := p.phase == unsent || (p.phase == replied && !p.hasFinalResult())
 	// The predecessor must be in flight and have an idempotency key by which it can be named. The
 	// request follows each of the predecessor's attempts at most once.
 	mayFollow := before.phase == sent && before.key.session != nil && before.count != f.prevAttempt

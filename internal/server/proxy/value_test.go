@@ -63,7 +63,7 @@ func drawValue(t *rapid.T, w *resp.Writer, depth int) {
 	}
 }
 
-func TestReply_EveryReplyOfANodeIsMeasuredRight(t *testing.T) {
+func TestReply_SizeOfEveryReplyIsMeasuredCorrectly(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		w := resp.Writer{Proto: rapid.IntRange(2, 3).Draw(t, "proto")}
 		drawValue(t, &w, 3)
@@ -78,7 +78,7 @@ func TestReply_EveryReplyOfANodeIsMeasuredRight(t *testing.T) {
 	})
 }
 
-func TestReply_MalformedRepliesAreRefused(t *testing.T) {
+func TestReply_MalformedRepliesAreRejected(t *testing.T) {
 	for _, bad := range []string{
 		"", "\r\n", "$", "$5\r\n", "$5\r\nab\r\n", "$-2\r\n", "$99999999999999999999\r\n", "$2\r\nabXX", "*2\r\n:1\r\n", "*-2\r\n", "?1\r\n",
 		"*1000000\r\n:1\r\n", "%1\r\n:1\r\n", "$a\r\n", strings.Repeat("*1\r\n", 100_000),

@@ -7,12 +7,12 @@ import (
 )
 
 // recorder is a Subscriber that records the messages it receives.
-type counter struct {
+type recorder struct {
 	mu  sync.Mutex
 	got []string
 }
 
-func (c *counter) Receive(m *Message) {
+func (c *recorder) Receive(m *Message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.got = append(c.got, fmt.Sprintf("%d %s %s=%s", m.Kind, m.Name, m.Channel, m.Payload))
@@ -20,7 +20,7 @@ func (c *counter) Receive(m *Message) {
 
 func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 	b := New()
-	c := &counter{}
+	c := &recorder{}
 	for _, s := range []struct {
 		kind Kind
 		name string
@@ -50,7 +50,7 @@ func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 // is most useful under the race detector.
 func TestBroker_SubscribersChangeWhileMessagesArePublished(t *testing.T) {
 	b := New()
-	stays := &counter{}
+	stays := &recorder{}
 	if err := b.Subscribe(Channel, "a", stays); err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestBroker_SubscribersChangeWhileMessagesArePublished(t *testing.T) {
 	})
 	for range 4 {
 		work.Go(func() {
-			c := &counter{}
+			c := &recorder{}
 			for range messages {
 				if err := b.Subscribe(Channel, "a", c); err != nil {
 					t.Error(err)

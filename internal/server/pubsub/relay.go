@@ -195,7 +195,7 @@ func (r *relay) dispatch(partition int, events *wire.Events) {
 		if invalidates(e.Class) && h.proxied.concerns(e.Key) {
 			h.proxied.invalidate(invalidation{key: string(e.Key), version: e.Version})
 		}
-		if publishes(letters, e.Class) && !r.happensHere(partition, e.Class) {
+		if publishes(letters, e.Class) && !r.generatedLocally(partition, e.Class) {
 			h.publishEvent(letters, e, Message{Relayed: true})
 		}
 	}
@@ -204,7 +204,7 @@ func (r *relay) dispatch(partition int, events *wire.Events) {
 // generatedLocally reports whether this node generates events of the given class for the partition
 // itself, in which case the relay must not publish them a second time. Every replica applies a
 // change, but only the leader executes reads and sees misses.
-func (r *relay) happensHere(partition int, class byte) bool {
+func (r *relay) generatedLocally(partition int, class byte) bool {
 	node := r.hub.node
 	switch {
 	case node == nil:

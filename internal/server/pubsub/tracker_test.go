@@ -233,7 +233,7 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 
 // In each iteration, a client reads and caches a key while another goroutine changes it. However
 // the two interleave, the client must not end up with a stale value in its cache.
-func TestTracker_LeavesNoOldValueInACacheBesideAWriter(t *testing.T) {
+func TestTracker_ConcurrentWriteLeavesNoStaleValueCached(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{})

@@ -48,10 +48,10 @@ func errACLArguments(args [][]byte) *resp.Error {
 
 // parseACLNumber parses the optional numeric argument of an ACL subcommand, and returns
 // defaultValue if it is absent.
-func parseACLNumber(args [][]byte, byDefault int64) (int64, *resp.Error) {
+func parseACLNumber(args [][]byte, defaultValue int64) (int64, *resp.Error) {
 	switch {
 	case len(args) == 2:
-		return byDefault, nil
+		return defaultValue, nil
 	case len(args) > 3:
 		return 0, errACLArguments(args)
 	}
@@ -73,7 +73,7 @@ func handleACLGetUser(s *frontEnd, cmd call) {
 		return
 	}
 	d := u.Describe()
-	limited := slices.ContainsFunc(d.Selectors, func(r auth.Rights) bool { return r.Databases != auth.AllDatabases })
+	limited := slices.ContainsFunc(d.Selectors, func(r auth.Permissions) bool { return r.Databases != auth.AllDatabases })
 	writeSelectors := func() {
 		w.Array(len(d.Selectors) - 1)
 		for _, r := range d.Selectors[1:] {
@@ -90,7 +90,7 @@ func handleACLGetUser(s *frontEnd, cmd call) {
 }
 
 // fieldsOf returns a selector's rules as the alternating names and values that ACL GETUSER reports.
-func fieldsOf(r auth.Rights) []any {
+func fieldsOf(r auth.Permissions) []any {
 	return []any{
 		"commands", strings.Join(r.Commands, " "),
 		"keys", strings.Join(r.Keys, " "),

@@ -119,7 +119,7 @@ func runWithUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 	s.conn.Login.ChangesUsers.Store(true)
 	s.async(spec, func(ctx context.Context, w *resp.Writer) error {
 		err := change(ctx, w, users, by)
-		revoked = s.shared.EndRevoked(s.conn)
+		revoked = s.shared.CloseRevoked(s.conn)
 		if coded, ok := errors.AsType[*wire.Error](err); ok {
 			return coded
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // recordDenial adds an entry to the ACL LOG if err is a permission denial.
-func noteDenied(s *frontEnd, err error, spec *command.Spec) {
+func recordDenial(s *frontEnd, err error, spec *command.Spec) {
 	denial, ok := errors.AsType[*auth.Denial](err)
 	if !ok {
 		return
@@ -33,7 +33,7 @@ func DescribeClient(conn *session.Session) string {
 
 func handleACLLog(s *frontEnd, cmd call) {
 	if len(cmd.args) == 3 && resp.EqualFold(cmd.args[2], "reset") {
-		s.shared.Refusals.Reset()
+		s.shared.ACLLog.Reset()
 		s.out.OK()
 		return
 	}
@@ -42,7 +42,7 @@ func handleACLLog(s *frontEnd, cmd call) {
 		s.out.Error(err)
 		return
 	}
-	shown := s.shared.Refusals.Newest(max(count, 0))
+	shown := s.shared.ACLLog.Newest(max(count, 0))
 	s.out.Array(len(shown))
 	for _, r := range shown {
 		s.out.Pairs(

@@ -31,7 +31,7 @@ type blocked struct {
 	deadline time.Time   // zero if there is no timeout
 	timer    *time.Timer // nil until the command waits with a deadline
 	waits    bool        // whether it is counted as a blocked client
-	over     bool
+	done     bool
 
 	attempting bool   // whether an attempt is in flight
 	postponed  uint32 // events deferred until that attempt completes
@@ -39,7 +39,7 @@ type blocked struct {
 	// executed again. For example, an attempt that finds the backend busy has not examined the
 	// keys. Until it has been retried, the timeout must not report the keys as empty.
 	attempted [][]byte
-	repeat    bool
+	retry     bool
 	// untried holds the remaining parts of an attempt that was split because it had too many keys.
 	untried [][][]byte
 	// Having waited does not prove that the keys were empty. A waiter may have observed a pop that
@@ -56,18 +56,18 @@ type blocked struct {
 // Events that can be signaled to a blocked command.
 const (
 	eventWoken     = 1 << iota // one of its keys may have data
-	eventLate                  // its timeout has expired
+	eventTimeout               // its timeout has expired
 	eventUnblocked             // CLIENT UNBLOCK with ERROR
 	eventHungUp                // the client closed its side and has probably disconnected
 	eventStopped               // the server is shutting down
-	eventCutOff                // the server is isolated from its cluster
+	eventIsolated              // the server is isolated from its cluster
 )
 
 var (
 	errUnblocked    = resp.NewError("UNBLOCKED", "client unblocked via CLIENT UNBLOCK")
-	errNoLongerHere = resp.NewError("UNBLOCKED",
+	errStateChanged = resp.NewError("UNBLOCKED",
 		"force unblock from blocking operation, instance state changed (master -> replica?)")
-	errStopsBlocking = resp.NewError("UNBLOCKED",
+	errUnblockedByStop = resp.NewError("UNBLOCKED",
 		"force unblock from blocking operation, the server is shutting down")
 )
 
@@ -150,31 +150,31 @@ func (b *blocked) handleEvents() {
 	events := b.events.Swap(0) | b.postponed
 	b.postponed = 0
 	b.pending.Began = time.Now() // time spent blocked is not command latency
-	if b.repeat && !b.over && events&eventLate != 0 {
-		events &^= eventLate
-		time.AfterFunc(session.RetryDelay, func() { b.signal(eventLate) })
+	if b.retry && !b.done && events&eventTimeout != 0 {
+		events &^= eventTimeout
+		time.AfterFunc(session.RetryDelay, func() { b.signal(eventTimeout) })
 	}
-	if events&eventLate != 0 && !b.attempting && !b.over {
+	if events&eventTimeout != 0 && !b.attempting && !b.done {
 		switch b.waiter.Emptiness(b.s.conn.Now) {
 		case request.EmptinessProven:
 			b.foundNothing = true
 		case request.EmptinessPending:
 			// CLIENT UNBLOCK signals the timeout before it is due, and must not be deferred.
 			isDue := !b.deadline.IsZero() && !time.Now().Before(b.deadline)
-			if isDue && events&^eventWoken == eventLate {
-				b.postponed = eventLate
+			if isDue && events&^eventWoken == eventTimeout {
+				b.postponed = eventTimeout
 				return
 			}
 		}
 	}
-	if events&eventLate != 0 && !b.foundNothing && !b.attempting {
-		events &^= eventLate
+	if events&eventTimeout != 0 && !b.foundNothing && !b.attempting {
+		events &^= eventTimeout
 		b.isLastAttempt = true
 		b.attempted = b.args
-		b.repeat = true
+		b.retry = true
 	}
 	switch {
-	case b.over:
+	case b.done:
 	case b.attempting:
 		b.postponed = events
 		if events&^eventWoken != 0 {
@@ -183,15 +183,15 @@ func (b *blocked) handleEvents() {
 	case events&eventUnblocked != 0:
 		b.fail(errUnblocked)
 	case events&eventStopped != 0: // checked first, because a shutdown also causes a hang-up
-		b.fail(errStopsBlocking)
+		b.fail(errUnblockedByStop)
 	case events&eventHungUp != 0: // as in Redis, don't reply, and ignore later input
 		b.s.conn.Closing = true
-		b.end(false)
-	case events&eventCutOff != 0:
-		b.fail(errCutOff) // see closeIfIsolated
-	case events&eventLate != 0:
+		b.finish(false)
+	case events&eventIsolated != 0:
+		b.fail(errIsolated) // see closeIfIsolated
+	case events&eventTimeout != 0:
 		b.timeOut()
-	case !b.repeat && !b.admit(b.args): // the permissions or the partition's leader may have changed
+	case !b.retry && !b.admit(b.args): // the permissions or the partition's leader may have changed
 	default:
 		b.try()
 	}
@@ -202,7 +202,7 @@ func (b *blocked) handleEvents() {
 func (b *blocked) admit(args [][]byte) bool {
 	s := b.s
 	s.conn.Hint = request.Hint{}
-	err := s.refuse(b.spec)
+	err := s.checkState(b.spec)
 	if err == nil {
 		err = s.admitCommand(b.spec, args)
 	}
@@ -210,7 +210,7 @@ func (b *blocked) admit(args [][]byte) bool {
 		return true
 	}
 	if status, _ := request.StatusOf(err); status == wire.Unavailable || request.RESPError(err) == request.ErrTryAgain {
-		err = errNoLongerHere
+		err = errStateChanged
 	}
 	b.fail(err)
 	return false
@@ -219,16 +219,16 @@ func (b *blocked) admit(args [][]byte) bool {
 // try makes attempts for as long as the waiter reports data. It returns when the command has
 // finished, has an attempt in flight, or must wait.
 func (b *blocked) try() {
-	for !b.over && !b.attempting {
+	for !b.done && !b.attempting {
 		if b.s.conn.State.HungUp.Load() { // don't pop an element that nobody would receive
 			b.signal(eventHungUp)
 			return
 		}
-		args, refusal := b.next()
+		args, errReply := b.next()
 		switch {
-		case refusal != nil:
-			b.pending.Buf.Raw(refusal)
-			b.end(false)
+		case errReply != nil:
+			b.pending.Buf.Raw(errReply)
+			b.finish(false)
 		case args == nil:
 			b.beginWaiting()
 			return
@@ -240,15 +240,15 @@ func (b *blocked) try() {
 
 // next returns the arguments of the next attempt. They come from request.Waiter.Next, unless the
 // previous attempt must be retried.
-func (b *blocked) next() (args [][]byte, refusal []byte) {
-	if !b.repeat {
-		b.attempted, refusal = b.waiter.Next(b.s.conn.Now)
+func (b *blocked) next() (args [][]byte, errReply []byte) {
+	if !b.retry {
+		b.attempted, errReply = b.waiter.Next(b.s.conn.Now)
 	}
-	b.repeat = false
+	b.retry = false
 	if len(b.attempted) > keysPerAttempt && b.spec.Wait.UsesOneKey() {
 		b.divideAttempt()
 	}
-	return b.attempted, refusal
+	return b.attempted, errReply
 }
 
 // keysPerAttempt is the maximum number of keys in one request. An attempt can be a write, which
@@ -306,9 +306,9 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 		tracked.Blocks()
 	}
 	switch {
-	case b.over:
+	case b.done:
 	case request.IsBusy(reply.Err):
-		b.repeat = true
+		b.retry = true
 		b.beginWaiting()
 		b.s.conn.AfterBusy(func() { b.signal(eventWoken) })
 	case reply.Err != nil:
@@ -316,7 +316,7 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 	case isNull && len(b.untried) > 0:
 		b.attempted = b.untried[0]
 		b.untried = b.untried[1:]
-		b.repeat = true
+		b.retry = true
 		return true
 	case b.isLastAttempt && (isNull || countsAsEmpty(request.ErrorCode(body))):
 		b.timeOut()
@@ -325,7 +325,7 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 		return true
 	default:
 		b.pending.Buf.Raw(body)
-		b.end(request.CountError(body) == 0)
+		b.finish(request.CountError(body) == 0)
 	}
 	return false
 }
@@ -340,7 +340,7 @@ func (b *blocked) beginWaiting() {
 	b.waits = true
 	s.shared.BlockedClients.Add(1)
 	if !b.deadline.IsZero() {
-		b.timer = time.AfterFunc(time.Until(b.deadline), func() { b.signal(eventLate) })
+		b.timer = time.AfterFunc(time.Until(b.deadline), func() { b.signal(eventTimeout) })
 	}
 	s.signalMissedEvents()
 }
@@ -370,20 +370,20 @@ func (b *blocked) fail(err error) {
 		return
 	}
 	b.pending.Reply.Err = err
-	b.end(false)
+	b.finish(false)
 }
 
 // timeOut finishes the command with a null reply.
 func (b *blocked) timeOut() {
 	b.pending.Buf.NullArray()
-	b.end(false)
+	b.finish(false)
 }
 
 // finish stops waiting and completes the pending reply. served indicates whether the client
 // received an element.
-func (b *blocked) end(served bool) {
+func (b *blocked) finish(served bool) {
 	s := b.s
-	b.over = true
+	b.done = true
 	if !served {
 		b.discountIfWaiting()
 	}

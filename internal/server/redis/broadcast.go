@@ -171,7 +171,7 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 	case c.everywhere != nil:
 		c.everywhere(ctx, s, w, args)
 	default:
-		replies, err := s.askAll(ctx, w.Proto, args, c.reach)
+		replies, err := s.sendToAll(ctx, w.Proto, args, c.reach)
 		if err != nil {
 			w.Error(err)
 			return
@@ -204,7 +204,7 @@ func (s *Service) delegate(ctx context.Context, w *resp.Writer, args [][]byte) {
 type recipient struct {
 	name string // used in error messages
 	down bool
-	ask  func(ctx context.Context, proto int, args [][]byte) ([]byte, error)
+	send func(ctx context.Context, proto int, args [][]byte) ([]byte, error)
 }
 
 // recipients returns the processes that a broadcast with the given reach should be sent to.
@@ -214,27 +214,27 @@ func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, er
 	}
 	isMember := s.HasNode() && s.HasProxy()
 	if !isMember && (s.HasNode() || to&nodesOnly == 0) {
-		all = append(all, recipient{name: "this server", ask: s.executeHere})
+		all = append(all, recipient{name: "this server", send: s.executeHere})
 	}
 	if !s.HasProxy() {
 		return all, nil
 	}
 	members, err := s.Cluster.Members(ctx)
 	for _, m := range members {
-		ask := func(ctx context.Context, proto int, args [][]byte) ([]byte, error) {
+		send := func(ctx context.Context, proto int, args [][]byte) ([]byte, error) {
 			if to&untilDown != 0 {
-				return s.askUntilDown(ctx, m, commandRequest(proto, args))
+				return s.sendUntilDown(ctx, m, commandRequest(proto, args))
 			}
 			return m.Forward(ctx, commandRequest(proto, args))
 		}
-		all = append(all, recipient{"node " + m.Address, m.State == wire.NodeDown, ask})
+		all = append(all, recipient{"node " + m.Address, m.State == wire.NodeDown, send})
 	}
 	return all, err
 }
 
 // sendUntilDown sends a request to a node, retrying until the node replies or ctx is done. It
 // returns errDown as soon as the node is known to be down.
-func (s *Service) askUntilDown(ctx context.Context, node proxy.Member, req *wire.Request) ([]byte, error) {
+func (s *Service) sendUntilDown(ctx context.Context, node proxy.Member, req *wire.Request) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
@@ -286,7 +286,7 @@ var errDown = wire.NewError(wire.Unavailable, "it is down")
 // The error names every process that was required to reply but did not, and every process that
 // rejected the command while others executed it. A process that did not reply may still execute the
 // command.
-func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach) ([][]byte, *resp.Error) {
+func (s *Service) sendToAll(ctx context.Context, proto int, args [][]byte, to reach) ([][]byte, *resp.Error) {
 	timeout := broadcastTimeout
 	if to&untilDown != 0 {
 		if s.HasNode() && s.HasProxy() && !s.Local.Ready() {
@@ -302,13 +302,13 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 	}
 	replies := make([][]byte, len(all))
 	errs := make([]error, len(all))
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, r := range all {
 		if r.down {
 			errs[i] = errDown
 			continue
 		}
-		asking.Go(func() { replies[i], errs[i] = r.ask(ctx, proto, args) })
+		wg.Go(func() { replies[i], errs[i] = r.send(ctx, proto, args) })
 	}
 	var problems []string
 	if s.HasNode() && s.HasProxy() && to&(nodesOnly|bestEffort) == 0 {
@@ -317,7 +317,7 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 		}
 	}
 	recipients := len(all) + len(problems)
-	asking.Wait()
+	wg.Wait()
 
 	var arrived [][]byte
 	confirmed := 0

@@ -102,7 +102,7 @@ func unblockClient(s *Service, w *resp.Writer, args [][]byte) {
 	var event uint32
 	switch reason := strings.ToLower(string(args[len(args)-1])); {
 	case len(args) == 3, len(args) == 4 && reason == "timeout":
-		event = eventLate
+		event = eventTimeout
 	case len(args) == 4 && reason == "error":
 		event = eventUnblocked
 	default:

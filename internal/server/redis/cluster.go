@@ -36,7 +36,7 @@ var errClusterDisabled = resp.Err("This instance has cluster support disabled")
 // kind of server. If one succeeded, they would switch to cluster behavior, such as renaming their
 // keys, rejecting multi-slot requests or spreading a pipeline over all nodes. See
 // docs/decisions/0152.
-func restrictToClusterPort(table *command.Table, handlers []handler, answers []answer) {
+func restrictToClusterPort(table *command.Table, handlers []handler, stateless []statelessFunc) {
 	specs := []*command.Spec{table.Find("asking"), table.Find("clusterscan")}
 	for _, spec := range append(specs, table.Find("cluster").Subs...) {
 		handle := handlers[spec.ID]
@@ -47,8 +47,8 @@ func restrictToClusterPort(table *command.Table, handlers []handler, answers []a
 			}
 			handle(s, cmd)
 		}
-		if reply := answers[spec.ID]; reply != nil { // scripts can call this command too
-			answers[spec.ID] = func(s *Service, w *resp.Writer, q question) {
+		if reply := stateless[spec.ID]; reply != nil { // scripts can call this command too
+			stateless[spec.ID] = func(s *Service, w *resp.Writer, q statelessCall) {
 				if !q.redisCluster {
 					w.Error(errClusterDisabled)
 					return

@@ -40,7 +40,7 @@ func (s *shard) nodes() []uint16 { return append([]uint16{s.master}, s.replicas.
 // A shardMap is a topology expressed as Redis Cluster shards.
 type shardMap struct {
 	shards []shard        // sorted by first slot
-	of     map[uint16]int // index in shards, for each node that belongs to a shard
+	byNode map[uint16]int // index in shards, for each node that belongs to a shard
 }
 
 // slotsOf returns the slot table of a topology that this process produced.
@@ -55,7 +55,7 @@ func slotsOf(t *wire.Topology) *ring.Table {
 // shardsOf groups the partitions of a topology into shards, following the rules at the top of this
 // file.
 func shardsOf(t *wire.Topology) *shardMap {
-	m := &shardMap{of: map[uint16]int{}}
+	m := &shardMap{byNode: map[uint16]int{}}
 	slots := slotsOf(t)
 	for slot := 0; slot < ring.Slots && len(t.Partitions) > 0; {
 		// Iterate by slot, because after a split the partitions are no longer in slot order.
@@ -69,9 +69,9 @@ func shardsOf(t *wire.Topology) *shardMap {
 	for i := range m.shards {
 		s := &m.shards[i]
 		s.replicas = slices.DeleteFunc(s.replicas, func(n uint16) bool {
-			_, placed := m.of[n]
+			_, placed := m.byNode[n]
 			if !placed {
-				m.of[n] = i
+				m.byNode[n] = i
 			}
 			return placed
 		})
@@ -94,10 +94,10 @@ func shownLeader(t *wire.Topology, p *wire.TopologyPartition) uint16 {
 
 // add adds a partition's slots to the given master's shard, creating the shard if necessary.
 func (m *shardMap) add(p *wire.TopologyPartition, master uint16, r slotRange) {
-	i, known := m.of[master]
+	i, known := m.byNode[master]
 	if !known {
 		i = len(m.shards)
-		m.of[master] = i
+		m.byNode[master] = i
 		m.shards = append(m.shards, shard{master: master, replicas: slices.Sorted(slices.Values(p.Replicas))})
 	}
 	s := &m.shards[i]
@@ -111,7 +111,7 @@ func (m *shardMap) add(p *wire.TopologyPartition, master uint16, r slotRange) {
 
 // masterOf returns the master of node n's shard, or n itself if it does not belong to a shard.
 func (m *shardMap) masterOf(n uint16) uint16 {
-	if i, ok := m.of[n]; ok {
+	if i, ok := m.byNode[n]; ok {
 		return m.shards[i].master
 	}
 	return n
@@ -119,7 +119,7 @@ func (m *shardMap) masterOf(n uint16) uint16 {
 
 // rangesOf returns the slot ranges for which node n is the master.
 func (m *shardMap) rangesOf(n uint16) []slotRange {
-	if i, ok := m.of[n]; ok && m.shards[i].master == n {
+	if i, ok := m.byNode[n]; ok && m.shards[i].master == n {
 		return m.shards[i].ranges
 	}
 	return nil

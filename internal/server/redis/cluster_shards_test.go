@@ -12,7 +12,7 @@ import (
 
 // For any topology, every slot must belong to exactly one shard, whose master is the slot's leader,
 // and no node may appear in two shards.
-func TestClusterShards_ShareOutSlotsAndNodes(t *testing.T) {
+func TestClusterShards_CoverEachSlotOnceAndShareNoNodes(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		nodes := rapid.IntRange(1, 7).Draw(t, "nodes")
 		node := rapid.Uint16Range(0, uint16(nodes-1))

@@ -140,7 +140,7 @@ func (v clusterView) WriteReplicas(w *resp.Writer, master []byte) {
 		return
 	}
 	var replicas []uint16
-	if i, ok := m.of[uint16(at)]; ok {
+	if i, ok := m.byNode[uint16(at)]; ok {
 		replicas = m.shards[i].replicas
 	}
 	w.Array(len(replicas))

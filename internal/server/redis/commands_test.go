@@ -30,7 +30,7 @@ func reply(write func(w *resp.Writer)) string {
 	return string(w.Buf)
 }
 
-func TestHello_SaysWhatItAsksFor(t *testing.T) {
+func TestHello_ParsesProtocolUserAndName(t *testing.T) {
 	for line, want := range map[string]string{
 		"HELLO":                         "2 user= name=",
 		"HELLO 3":                       "3 user= name=",
@@ -91,7 +91,7 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 	}
 }
 
-func TestReadLevels_AreNamedByTheWordsThatChooseThem(t *testing.T) {
+func TestReadLevels_RoundTripThroughTheirNames(t *testing.T) {
 	for level := wire.ConsistencyDefault; level <= wire.Local; level++ {
 		line := "VEGA CONSISTENCY " + level.Name()
 		if level == wire.Bounded {
@@ -112,7 +112,7 @@ func TestReadLevels_AreNamedByTheWordsThatChooseThem(t *testing.T) {
 	}
 }
 
-func TestInfo_HasTheSectionsThatWereAskedFor(t *testing.T) {
+func TestInfo_ReturnsRequestedSections(t *testing.T) {
 	write := func(_ infoView, b *infoText) { b.Add("of", "x") }
 	sections := []infoSection{{Name: "One", Write: write}, {Name: "Two", Write: write}, {Name: "More", Write: write, Extra: true}}
 	text := func(names ...string) string {
@@ -139,7 +139,7 @@ func TestInfo_HasTheSectionsThatWereAskedFor(t *testing.T) {
 	}
 }
 
-func TestConfigGet_MatchesInAnyCase(t *testing.T) {
+func TestConfigGet_IsCaseInsensitive(t *testing.T) {
 	parameters := func(match func(string) bool) (pairs []config.Pair) {
 		for _, name := range []string{"addr", "admin-addr", "fsync"} {
 			if match(name) {

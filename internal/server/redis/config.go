@@ -39,7 +39,7 @@ func handleConfigSet(s *frontEnd, cmd call) {
 		began := time.Now()
 		err = s.service.acceptSettings(pairs)
 		if !measured && s.conn.Meter.TimesEach() { // apply the new slow log threshold to this command too
-			noteIfSlow(s, cmd.spec, cmd.args, time.Since(began))
+			logIfSlow(s, cmd.spec, cmd.args, time.Since(began))
 		}
 	}
 	if err != nil || !s.conn.UsesProxy() {

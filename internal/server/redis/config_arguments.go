@@ -25,17 +25,17 @@ func parseSettings(args [][]byte) (pairs []config.Pair, err *resp.Error) {
 	}
 	seen := map[string]bool{}
 	for _, p := range pairs {
-		if seen[ownName(p)] {
+		if seen[canonicalName(p)] {
 			return nil, resp.Errf(configFailed, p.Name, "duplicate parameter")
 		}
-		seen[ownName(p)] = true
+		seen[canonicalName(p)] = true
 	}
 	return pairs, nil
 }
 
 // canonicalName returns VegaDB's own name for the setting in p, which may be given by its Redis
 // alias.
-func ownName(p config.Pair) string {
+func canonicalName(p config.Pair) string {
 	if s := config.Lookup(p.Name); s != nil {
 		return s.Name
 	}

@@ -24,7 +24,7 @@ func (s *Service) acceptSettings(pairs []config.Pair) *resp.Error {
 	if s.HasNode() {
 		return s.changeSettings(pairs)
 	}
-	if slices.ContainsFunc(pairs, func(p config.Pair) bool { return s.isOfRouter(p.Name) }) {
+	if slices.ContainsFunc(pairs, func(p config.Pair) bool { return s.isRouterSetting(p.Name) }) {
 		return errRouterSettings
 	}
 	return checkSettings(pairs)
@@ -32,7 +32,7 @@ func (s *Service) acceptSettings(pairs []config.Pair) *resp.Error {
 
 // isRouterSetting reports whether name is one of the router's own settings, which shadow the node
 // settings of the same name.
-func (s *Service) isOfRouter(name string) bool {
+func (s *Service) isRouterSetting(name string) bool {
 	return name == "requirepass" || len(s.Parameters(func(own string) bool { return own == name })) > 0
 }
 
@@ -73,7 +73,7 @@ func getHere(s *Service, w *resp.Writer, args [][]byte) {
 // GET. These are the matching settings that CONFIG SET would change on the nodes.
 func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 	for _, p := range config.Parameters(new(config.Default()), matchSettings(args)) {
-		if config.CanChange(p.Name) && !s.isOfRouter(p.Name) {
+		if config.CanChange(p.Name) && !s.isRouterSetting(p.Name) {
 			names = append(names, []byte(p.Name))
 		}
 	}

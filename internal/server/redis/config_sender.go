@@ -99,7 +99,7 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 		if err := x.execute(ctx, args, evenIfDown); err != nil || len(get) == 2 {
 			return err
 		}
-		values, err := x.service.askAll(ctx, 2, get, nodesOnly|evenIfDown)
+		values, err := x.service.sendToAll(ctx, 2, get, nodesOnly|evenIfDown)
 		switch {
 		case err != nil && err.Code == "NOPERM":
 			return nil // the router's user may set values but not read them
@@ -115,7 +115,7 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 
 // execute sends a CONFIG SET to the nodes.
 func (x *settingsSender) execute(ctx context.Context, args [][]byte, to reach) *resp.Error {
-	replies, err := x.service.askAll(ctx, 2, args, to|nodesOnly)
+	replies, err := x.service.sendToAll(ctx, 2, args, to|nodesOnly)
 	if len(replies) == 0 {
 		return x.sendError(err)
 	}
@@ -141,7 +141,7 @@ func errorOfReply(reply []byte) *resp.Error {
 
 // Get sends a CONFIG GET to the nodes and returns the settings from one of the replies.
 func (x *settingsSender) Get(ctx context.Context, args [][]byte) (pairs []config.Pair, _ *resp.Error) {
-	replies, err := x.service.askAll(ctx, 2, args, nodesOnly|bestEffort)
+	replies, err := x.service.sendToAll(ctx, 2, args, nodesOnly|bestEffort)
 	if err != nil {
 		return nil, err
 	}

@@ -63,12 +63,12 @@ func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]hand
 }
 
 // checkDiscovery is the part of checkState that applies to the discovery port.
-func (s *frontEnd) refuseAtDiscovery(spec *command.Spec) error {
+func (s *frontEnd) checkDiscovery(spec *command.Spec) error {
 	switch {
 	case s.service.discoveryHandlers[spec.ID] == nil:
 		return errOnlyDiscovery
 	case s.subscribed() && s.out.Proto == 2:
-		return refuseWhileSubscribed(spec)
+		return checkWhileSubscribed(spec)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ type call struct {
 //
 // If hasNode is false, as it is in vega-router, the commands that concern a single node get
 // handlers that reject them.
-func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler {
+func newHandlers(table *command.Table, stateless []statelessFunc, hasNode bool) []handler {
 	named := basicHandlers()
 	for _, group := range []map[string]handler{
 		aclHandlers(), clusterHandlers(), monitoringHandlers(), sentinelHandlers(),
@@ -45,15 +45,15 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler
 		name := spec.FullName()
 		switch {
 		case !hasNode && spec.Tag == command.TagShutdown:
-			h[id] = refuseWith("clients cannot stop a router; send SIGTERM to its process")
+			h[id] = rejectWith("clients cannot stop a router; send SIGTERM to its process")
 		case !hasNode && spec.Has(command.NeedsNode):
-			h[id] = refuseWith("a router does not support this command: connect to a node")
+			h[id] = rejectWith("a router does not support this command: connect to a node")
 		case named[name] != nil:
 			h[id] = named[name]
 		case broadcasts[name] != nil:
 			h[id] = handleBroadcast
-		case answers[id] != nil:
-			h[id] = handleQuestion
+		case stateless[id] != nil:
+			h[id] = handleStateless
 		case len(spec.Subs) > 0: // a container, for which Resolve returns a subcommand or an error
 		default:
 			panic(fmt.Sprintf("server: no handler for %s", name))
@@ -63,7 +63,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler
 	for name := range named {
 		panic(fmt.Sprintf("server: handler for %s, which is not in the command table", name))
 	}
-	restrictToClusterPort(table, h, answers)
+	restrictToClusterPort(table, h, stateless)
 	return h
 }
 
@@ -139,6 +139,6 @@ func basicHandlers() map[string]handler {
 }
 
 // rejectWith returns a handler that always replies with the given error text.
-func refuseWith(text string) handler {
+func rejectWith(text string) handler {
 	return func(s *frontEnd, _ call) { s.out.Error(resp.Err(text)) }
 }

@@ -34,7 +34,7 @@ func (x *commandHooks) update() {
 
 // currentMonitors returns the clients that are running MONITOR. The caller must not modify the
 // slice.
-func (x *commandHooks) present() []*monitor {
+func (x *commandHooks) currentMonitors() []*monitor {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.monitors

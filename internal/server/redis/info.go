@@ -189,7 +189,7 @@ func infoStats(s infoView, b *infoText) {
 	st := s.Stats()
 	n := s.Local.Stats()
 	closed := &s.Counters.Closed
-	denied := &s.Refusals.Denied
+	denied := &s.ACLLog.Denied
 	var failed uint64
 	for _, c := range st.Commands {
 		failed += c.Errors
@@ -222,7 +222,7 @@ func infoStats(s infoView, b *infoText) {
 		"acl_access_denied_db", denied[auth.NoDatabase].Load(),
 		"slowlog_commands_count", st.SlowCommands,
 		"undone_attempts", st.Undone,
-		"writes_refused_over_memory_limit", n.Memory.RefusedWrites,
+		"writes_refused_over_memory_limit", n.Memory.RejectedWrites,
 	)
 }
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-func TestInfo_SizesForPeopleAreThoseOfRedis(t *testing.T) {
+func TestInfo_HumanReadableSizesMatchRedis(t *testing.T) {
 	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 65992: "64.45K", 20424 << 10: "19.95M", 3 << 30: "3.00G", 1 << 50: "1.00P", 1 << 62: "4096.00P"} {
 		if got := humanSize(n); got != want {
 			t.Errorf("humanSize(%d) = %s, want %s", n, got, want)

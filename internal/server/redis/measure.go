@@ -36,12 +36,12 @@ func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 		deferred = w
 	}
 	if each {
-		noteSizes(s, spec, args, replyBytes)
+		logSizes(s, spec, args, replyBytes)
 		if deferred != nil {
 			deferred.SlowArgs = metrics.SlowWords(spec, args)
 			deferred.Began = began
 		} else {
-			noteIfSlow(s, spec, args, took)
+			logIfSlow(s, spec, args, took)
 		}
 	}
 	if use == nil {
@@ -71,7 +71,7 @@ func measureDeferred(s *frontEnd, w *session.PendingReply, replyBytes int) {
 }
 
 // logIfSlow adds a command to the SLOWLOG if its duration reached the threshold.
-func noteIfSlow(s *frontEnd, spec *command.Spec, args [][]byte, took time.Duration) {
+func logIfSlow(s *frontEnd, spec *command.Spec, args [][]byte, took time.Duration) {
 	if took < s.shared.SlowLimit() {
 		return
 	}
@@ -82,15 +82,15 @@ func noteIfSlow(s *frontEnd, spec *command.Spec, args [][]byte, took time.Durati
 }
 
 // logLarge calls logSizes, unless the command was postponed or serveMeasured is going to do so.
-func noteLarge(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
+func logLarge(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 	if !s.conn.Postponed && !s.conn.Meter.TimesEach() {
-		noteSizes(s, spec, args, replyBytes)
+		logSizes(s, spec, args, replyBytes)
 	}
 }
 
 // logSizes adds a command to the large-request and large-reply logs if it reached their thresholds.
 // replyBytes is 0 if the reply is deferred.
-func noteSizes(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
+func logSizes(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 	shared := s.shared
 	c := s.settings()
 	if size := requestBytes(args); reaches(size, c.LargeRequestBytes) {

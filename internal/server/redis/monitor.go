@@ -65,7 +65,7 @@ type shownCommand struct {
 // monitorCommand shows a command that is about to run to the monitors. If it must not be shown
 // until its reply is ready, monitorCommand stores it in s.unshown instead.
 func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
-	if len(s.service.Hooks.present()) == 0 {
+	if len(s.service.Hooks.currentMonitors()) == 0 {
 		return
 	}
 	from := session.FormatAddr(s.conn.RemoteAddr)
@@ -108,7 +108,7 @@ func (x *commandHooks) show(c *shownCommand, reply []byte) {
 			lines = fmt.Appendf(lines, "+%d.%06d %s", now.Unix(), now.Nanosecond()/1000, line)
 		}
 	}
-	for _, m := range x.present() {
+	for _, m := range x.currentMonitors() {
 		m.receive(lines)
 	}
 }

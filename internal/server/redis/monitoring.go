@@ -152,7 +152,7 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 	w.Pairs(pairs...)
 }
 
-func answerMemoryStats(s *Service, w *resp.Writer, _ question) {
+func replyMemoryStats(s *Service, w *resp.Writer, _ statelessCall) {
 	all := s.Local.Stats()
 	m := s.memoryFigures()
 	st := all.Memory
@@ -174,7 +174,7 @@ func answerMemoryStats(s *Service, w *resp.Writer, _ question) {
 	)
 }
 
-func answerMemoryDoctor(s *Service, w *resp.Writer, _ question) {
+func replyMemoryDoctor(s *Service, w *resp.Writer, _ statelessCall) {
 	st := s.Local.Stats().Memory
 	text := fmt.Sprintf("The data uses %d bytes", st.UsedBytes)
 	switch {

@@ -25,7 +25,7 @@ func (s *frontEnd) subscribed() bool { return s.conn.Status.Subscribed.Load() }
 
 // checkWhileSubscribed returns an error if a subscribed RESP2 client may not run the command,
 // because it could not distinguish the reply from a message.
-func refuseWhileSubscribed(spec *command.Spec) error {
+func checkWhileSubscribed(spec *command.Spec) error {
 	if spec.Has(command.WhileSubscribed) {
 		return nil
 	}

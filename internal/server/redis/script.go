@@ -42,7 +42,7 @@ func loadEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]by
 		return
 	}
 	if !stored {
-		_, _ = s.askAll(ctx, 2, args, bestEffort)
+		_, _ = s.sendToAll(ctx, 2, args, bestEffort)
 	}
 	w.BulkString(loaded.Digest())
 }
@@ -71,7 +71,7 @@ func flushEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]b
 		proxy.WriteError(w, err)
 		return
 	}
-	_, err := s.askAll(ctx, 2, args, 0)
+	_, err := s.sendToAll(ctx, 2, args, 0)
 	writeOKOr(w, err)
 }
 
@@ -88,13 +88,13 @@ func findScriptsEverywhere(ctx context.Context, s *Service, w *resp.Writer, args
 	var replies [][]byte
 	digests := args[2:]
 	if slices.ContainsFunc(digests, func(digest []byte) bool { return s.Scripts.Find(digest) == nil }) {
-		replies, _ = s.askAll(ctx, 2, args, bestEffort)
+		replies, _ = s.sendToAll(ctx, 2, args, bestEffort)
 	}
 	elsewhere := map[string]bool{}
 	for _, reply := range replies {
-		answers, _ := request.Elements(reply, len(digests))
-		for i, answer := range answers {
-			if string(answer) == ":1\r\n" {
+		results, _ := request.Elements(reply, len(digests))
+		for i, result := range results {
+			if string(result) == ":1\r\n" {
 				elsewhere[string(digests[i])] = true
 			}
 		}
@@ -185,7 +185,7 @@ func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byt
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	flushes := s.ScriptFlushes()
-	replies, _ := s.askAll(ctx, 2, resp.Args("script", "show", string(digest)), bestEffort)
+	replies, _ := s.sendToAll(ctx, 2, resp.Args("script", "show", string(digest)), bestEffort)
 	at := slices.IndexFunc(replies, func(reply []byte) bool { return reply[0] == '$' })
 	if at < 0 || s.ScriptFlushes() != flushes {
 		return s.ownScript(digest) // it may have been loaded again in the meantime

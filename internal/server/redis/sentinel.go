@@ -38,14 +38,14 @@ var (
 
 func sentinelHandlers() map[string]handler {
 	handlers := map[string]handler{
-		"sentinel|failover":                ofMaster(handleFailover),
+		"sentinel|failover":                forKnownMaster(handleFailover),
 		"sentinel|get-master-addr-by-name": aboutMaster(writeMasterAddr),
 		"sentinel|masters":                 aboutMaster(writeMasters),
 		"sentinel|master":                  aboutMaster(writeMaster),
-		"sentinel|replicas":                ofMaster(handleSentinelReplicas),
-		"sentinel|slaves":                  ofMaster(handleSentinelReplicas),
-		"sentinel|sentinels":               ofMaster(handleSentinels),
-		"sentinel|ckquorum":                ofMaster(handleCheckQuorum),
+		"sentinel|replicas":                forKnownMaster(handleSentinelReplicas),
+		"sentinel|slaves":                  forKnownMaster(handleSentinelReplicas),
+		"sentinel|sentinels":               forKnownMaster(handleSentinels),
+		"sentinel|ckquorum":                forKnownMaster(handleCheckQuorum),
 		"sentinel|myid":                    func(s *frontEnd, _ call) { s.out.BulkString(s.service.MyRedisID()) },
 	}
 	for name, h := range handlers {
@@ -62,7 +62,7 @@ func sentinelHandlers() map[string]handler {
 
 // forKnownMaster wraps h so that the subcommand is rejected unless its argument is listed in
 // sentinel-names.
-func ofMaster(h handler) handler {
+func forKnownMaster(h handler) handler {
 	return func(s *frontEnd, cmd call) {
 		if !slices.Contains(s.service.sentinelNames(), string(cmd.args[2])) {
 			s.out.Error(errNoMaster)
@@ -96,7 +96,7 @@ func sentinelViewOf(s *frontEnd) sentinelView {
 		own := nodeapi.SentinelNode{ID: self, Addr: ownClientAddr(s)}
 		v.SentinelView = &nodeapi.SentinelView{Master: own, Nodes: []nodeapi.SentinelNode{own}}
 	}
-	if v.Master.Addr != "" && !v.Resigning && !s.service.isCutOff() {
+	if v.Master.Addr != "" && !v.Resigning && !s.service.isIsolated() {
 		v.names = s.service.sentinelNames()
 	}
 	for _, n := range v.Nodes {
@@ -197,7 +197,7 @@ func replicasOf(v *nodeapi.SentinelView) []nodeapi.SentinelNode {
 
 func handleSentinelReplicas(s *frontEnd, _ call) {
 	v := sentinelViewOf(s)
-	if v.Master.Addr == "" || s.service.isCutOff() {
+	if v.Master.Addr == "" || s.service.isIsolated() {
 		s.out.Error(errNoMaster)
 		return
 	}
@@ -230,9 +230,9 @@ func handleCheckQuorum(s *frontEnd, _ call) {
 	nodes := sentinelViewOf(s).Nodes
 	self, _ := s.shared.Identity()
 	usable := 1
-	cutOff := s.service.isCutOff() // if so, the other nodes' states are stale
+	isolated := s.service.isIsolated() // if so, the other nodes' states are stale
 	for _, n := range nodes {
-		usable += boolToInt(n.ID != self && !n.Down && !cutOff)
+		usable += boolToInt(n.ID != self && !n.Down && !isolated)
 	}
 	if len(nodes) == 0 || usable <= len(nodes)/2 {
 		s.out.Errorf("NOQUORUM",

@@ -35,7 +35,7 @@ func (s *Service) refreshSentinelView() *nodeapi.SentinelView {
 	s.announcedMu.Lock()
 	defer s.announcedMu.Unlock()
 	view := s.Sentinel.View()
-	if view == nil || s.isCutOff() {
+	if view == nil || s.isIsolated() {
 		return view
 	}
 	if view.Master.Addr == "" {

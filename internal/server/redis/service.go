@@ -20,7 +20,7 @@ type Service struct {
 	*session.Shared
 
 	handlers   []handler // indexed by Spec.ID
-	answers    []answer
+	stateless  []statelessFunc
 	broadcasts map[string]*broadcastCommand
 	routers    routerRegistry
 	lookups    scriptLookups
@@ -43,10 +43,10 @@ type Service struct {
 // NewService returns the RESP service for a server. It panics if a command in the command table has
 // no handler.
 func NewService(shared *session.Shared) *Service {
-	s := &Service{Shared: shared, answers: newAnswers(shared.Commands), broadcasts: broadcastCommands()}
+	s := &Service{Shared: shared, stateless: newStatelessFuncs(shared.Commands), broadcasts: broadcastCommands()}
 	s.sender.service = s
-	s.routers.byName = map[string]*polling{}
-	s.handlers = newHandlers(shared.Commands, s.answers, shared.HasNode())
+	s.routers.byName = map[string]*routerState{}
+	s.handlers = newHandlers(shared.Commands, s.stateless, shared.HasNode())
 	s.discoveryHandlers = newDiscoveryHandlers(shared.Commands, s.handlers)
 	s.Hooks.timeEach(shared.Live.Current().MeasuresEach())
 	return s
@@ -60,14 +60,14 @@ func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 	return front
 }
 
-// Answer implements request.Host.Answer. It executes a stateless command for a script, and returns
+// Answer implements request.Host.RunCommand. It executes a stateless command for a script, and returns
 // false if c is not such a command.
-func (s *Service) Answer(w *resp.Writer, caller *request.Caller, c request.Command, now time.Time) bool {
-	answer := s.answers[c.Spec.ID]
-	if answer != nil {
-		answer(s, w, question{Command: c, user: caller.Rights(), now: now, redisCluster: caller.RedisCluster})
+func (s *Service) RunCommand(w *resp.Writer, caller *request.Caller, c request.Command, now time.Time) bool {
+	fn := s.stateless[c.Spec.ID]
+	if fn != nil {
+		fn(s, w, statelessCall{Command: c, user: caller.Permissions(), now: now, redisCluster: caller.RedisCluster})
 	}
-	return answer != nil
+	return fn != nil
 }
 
 // IsBroadcast reports whether the command can be executed with Broadcast.

@@ -28,7 +28,7 @@ func handleShutdown(s *frontEnd, cmd call) {
 		}
 		options[name] = true
 	}
-	if err := s.service.refuseShutdown(options); err != nil {
+	if err := s.service.checkShutdown(options); err != nil {
 		s.out.Error(err)
 		return
 	}
@@ -44,7 +44,7 @@ func handleShutdown(s *frontEnd, cmd call) {
 }
 
 // checkShutdown returns an error if a SHUTDOWN with the given options must not stop the process.
-func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
+func (s *Service) checkShutdown(options map[string]bool) *resp.Error {
 	switch {
 	case options["abort"] && len(options) > 1, options["save"] && options["nosave"]:
 		return request.ErrSyntax

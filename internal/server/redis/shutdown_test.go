@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestShutdownSafe_DoesNotCountALearnerForTheMajority(t *testing.T) {
+func TestShutdownSafe_LearnersDoNotCountTowardQuorum(t *testing.T) {
 	topology := &wire.Topology{
 		Nodes:      []wire.TopologyNode{{ID: "first"}, {ID: "second"}, {ID: "learner"}},
 		Partitions: []wire.TopologyPartition{{Replicas: []uint16{0, 1, 2}, Learners: []uint16{2}}},

@@ -80,7 +80,7 @@ func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	alone := !s.hasPending()
 	s.serveNow(spec, args)
 	if !s.conn.Postponed && !s.transaction.open && spec.Tag != command.TagClientCaching {
-		tracker.ForgetChoice()
+		tracker.ResetChoice()
 	}
 	switch {
 	case s.tracked == nil: // the command's pending reply now owns the request

@@ -123,7 +123,7 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 	}
 	if err != nil {
 		t.broken = true
-		noteDenied(s, err, spec)
+		recordDenial(s, err, spec)
 		s.replyError(spec, err)
 		return
 	}
@@ -137,8 +137,8 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 
 func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	t := &s.transaction
-	if s.mayRefuse() {
-		if err := s.refuse(spec); err != nil {
+	if s.needsStateCheck() {
+		if err := s.checkState(spec); err != nil {
 			return err
 		}
 	}
@@ -154,7 +154,7 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	switch {
 	case spec.IsSearch():
 		return request.ErrSearchInMulti
-	case spec.Role == command.RoleRefused:
+	case spec.Role == command.RoleRejected:
 		return request.ErrNotInMulti
 	case t.bytes+size > int(s.settings().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
 		return errTransactionTooLarge
@@ -253,8 +253,8 @@ func handleExec(s *frontEnd, cmd call) {
 		return
 	}
 	if err != nil {
-		noteDenied(s, err, cmd.spec)
-		refuseExec(s, err)
+		recordDenial(s, err, cmd.spec)
+		rejectExec(s, err)
 		return
 	}
 
@@ -332,16 +332,16 @@ func (t *transaction) divide(
 }
 
 // rejectExec discards a transaction that was not admitted, and writes the reply to EXEC.
-func refuseExec(s *frontEnd, err error) {
-	refusal := request.RESPError(err)
+func rejectExec(s *frontEnd, err error) {
+	respErr := request.RESPError(err)
 	watched := len(s.transaction.watched) > 0
 	s.dropTransaction()
 	switch {
-	case redirects(refusal.Code) && watched:
+	case redirects(respErr.Code) && watched:
 		s.out.NullArray()
-	case redirects(refusal.Code), refusal.Code == request.ErrCrossSlot.Code:
-		s.out.Error(refusal)
+	case redirects(respErr.Code), respErr.Code == request.ErrCrossSlot.Code:
+		s.out.Error(respErr)
 	default:
-		s.out.Error(request.Aborted(refusal))
+		s.out.Error(request.Aborted(respErr))
 	}
 }

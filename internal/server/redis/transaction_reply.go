@@ -97,7 +97,7 @@ func (e *execReply) execute(c request.Command) {
 	s := e.s
 	if e.held != nil { // the permissions may have changed during the wait
 		if err := s.conn.Login.LoadUser().Authorize(c.Spec, c.Args, s.Database); err != nil {
-			noteDenied(s, err, c.Spec)
+			recordDenial(s, err, c.Spec)
 			request.WriteError(s.out, err)
 			return
 		}

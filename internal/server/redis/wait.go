@@ -53,7 +53,7 @@ func handleWait(s *frontEnd, cmd call) {
 	case err != nil:
 		s.out.Error(err)
 	case s.withinExec:
-		handleQuestion(s, cmd)
+		handleStateless(s, cmd)
 	default:
 		s.awaitCopies(cmd, &copyWait{want: copies{replicas: replicas}, timeout: timeout})
 	}
@@ -124,9 +124,9 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 		case w.interruptedBy(eventUnblocked):
 			return errUnblocked
 		case w.interruptedBy(eventStopped):
-			return errStopsBlocking
-		case w.interruptedBy(eventCutOff):
-			return errCutOff
+			return errUnblockedByStop
+		case w.interruptedBy(eventIsolated):
+			return errIsolated
 		case w.interruptedBy(eventHungUp): // as in Redis, don't reply, and ignore later input
 		case w.sync:
 			out.List(w.got.leader, w.got.replicas)
@@ -150,7 +150,7 @@ func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
 	parent := s.Ctx
 	for limit := firstRoundTimeout; ; limit = min(2*limit, wire.ConfirmTimeout) {
 		round, cancel := context.WithTimeout(parent, limit)
-		got := countCopies(s.askAllNodes(round, body), w.slots)
+		got := countCopies(s.queryAllNodes(round, body), w.slots)
 		cancel()
 		w.got = copies{max(w.got.leader, got.leader), max(w.got.replicas, got.replicas)}
 		if w.satisfied() || !timeutil.Sleep(ctx, limit/8) {
@@ -162,7 +162,7 @@ func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
 
 // queryAllNodes sends an administrative request to all nodes and returns their replies. Errors are
 // ignored, because a node that fails has simply confirmed nothing.
-func (s *Service) askAllNodes(ctx context.Context, body []byte) [][]byte {
+func (s *Service) queryAllNodes(ctx context.Context, body []byte) [][]byte {
 	if !s.HasProxy() {
 		reply, _ := s.Local.Admin.Execute(ctx, body)
 		return [][]byte{reply}

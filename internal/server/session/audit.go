@@ -65,7 +65,7 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	switch name := strings.ToUpper(strings.TrimPrefix(name, "native.")); name {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB", "FLUSH":
 		if shared.HasNode() {
-			shared.Local.Admin.NoteFlush(name, shortened(user), remote)
+			shared.Local.Admin.RecordFlush(name, shortened(user), remote)
 		}
 	}
 	shared.Audited.Add(metrics.Event{

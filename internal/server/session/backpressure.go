@@ -34,7 +34,7 @@ import (
 // ReplyMustWait reports whether a request with a reply of the given size must wait until clients
 // have read other replies.
 func (s *Shared) ReplyMustWait(bytes int) bool {
-	if !s.lacksBuffersFor(bytes, 0) {
+	if !s.isShortOfBuffers(bytes, 0) {
 		return false
 	}
 	s.repliesWaited.Store(true)
@@ -47,7 +47,7 @@ func (s *Shared) ReplyMustWait(bytes int) bool {
 // Replies are always entitled to a share of the budget, because waiting for clients to read cannot
 // help when something other than replies is using the memory. This guarantees that a full node can
 // still be drained.
-func (s *Shared) lacksBuffersFor(bytes, promised int) bool {
+func (s *Shared) isShortOfBuffers(bytes, promised int) bool {
 	replies := s.Unsent.Load() + int64(promised)
 	switch {
 	case replies <= request.PromptReplyBytes: // the common case
@@ -96,7 +96,7 @@ func (s *Shared) serveBufferQueue() {
 		promised := 0
 		q.mu.Lock()
 		q.waiters = slices.DeleteFunc(q.waiters, func(w bufferWaiter) bool {
-			mustWait := s.lacksBuffersFor(w.bytes, promised) || (w.isWrite && s.tooManyInFlight(w.bytes, promised))
+			mustWait := s.isShortOfBuffers(w.bytes, promised) || (w.isWrite && s.tooManyInFlight(w.bytes, promised))
 			if mustWait && !w.givesUp() {
 				return false
 			}
@@ -210,7 +210,7 @@ func (s *Session) delayForBuffers(isWrite bool) error {
 	}
 	if !s.unordered && (s.hasLeft() || s.Now-d.since >= request.MaxBufferWait.Milliseconds()) {
 		d.since = 0
-		s.Shared.BufferRefusals.Add(1)
+		s.Shared.BufferRejections.Add(1)
 		full, _ := s.Shared.bufferErrors()
 		return full
 	}
@@ -234,12 +234,12 @@ func (s *Session) AfterBusy(wake func()) {
 // closeStalledReaders disconnects clients that have stopped reading, if their replies have delayed
 // other requests or memory is short. It starts with the client that holds the most memory.
 func (s *Shared) closeStalledReaders(now int64) {
-	lack := max(s.excess(), -s.Budget.Room())
+	shortfall := max(s.excess(), -s.Budget.Available())
 	if s.repliesWaited.Swap(false) {
-		lack = max(lack, s.Unsent.Load()-s.Buffers.RequestCapacity()/4)
+		shortfall = max(shortfall, s.Unsent.Load()-s.Buffers.RequestCapacity()/4)
 	}
 	isLow := s.LowOnBuffers()
-	if lack <= 0 && !isLow {
+	if shortfall <= 0 && !isLow {
 		return
 	}
 	type reader struct {
@@ -265,11 +265,11 @@ func (s *Shared) closeStalledReaders(now int64) {
 	}
 	slices.SortFunc(stalled, func(a, b reader) int { return cmp.Compare(b.bytes, a.bytes) })
 	for _, r := range stalled {
-		if lack <= 0 {
+		if shortfall <= 0 {
 			return
 		}
 		s.Disconnect(r.session, metrics.ClosedBufferLimit,
 			"the client stopped reading its replies, and the memory is needed for other clients")
-		lack -= r.bytes
+		shortfall -= r.bytes
 	}
 }

@@ -79,7 +79,7 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	case !freed && wanted > max(s.Buffers.Base(), s.Buffers.RequestCapacity())/2 && !soon:
 		return tooSmall // a retry is unlikely to succeed
 	}
-	s.BufferRefusals.Add(1)
+	s.BufferRejections.Add(1)
 	return full
 }
 
@@ -87,19 +87,19 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 // the evictions already in progress do not free enough, it evicts the connection or script that
 // holds the most memory, provided that it holds more than both threshold and budget.Small. Memory
 // used by replies is not counted, because eviction does not discard replies.
-func (s *Shared) evictAbove(least, lack int64) bool {
-	most := max(least, budget.Small)
+func (s *Shared) evictAbove(threshold, shortfall int64) bool {
+	maxHeld := max(threshold, budget.Small)
 	var largest *Session
 	for _, ses := range s.Sessions.Open() {
 		switch held := ses.Account.Held() - ses.replyBytes.Load(); {
 		case ses.Disconnecting.Load():
-			lack -= ses.Account.Held()
+			shortfall -= ses.Account.Held()
 		case ses.evicted.Load():
-			lack -= held
-		case held > most && ses.RemoteAddr.IsValid():
+			shortfall -= held
+		case held > maxHeld && ses.RemoteAddr.IsValid():
 			// Connections without an address are exempt, because they come from another node and
 			// serve many clients.
-			most = held
+			maxHeld = held
 			largest = ses
 		}
 	}
@@ -108,22 +108,22 @@ func (s *Shared) evictAbove(least, lack int64) bool {
 	if s.Engine != nil {
 		evictScript, held, ending = s.Engine.LargestScript()
 	}
-	lack -= ending
+	shortfall -= ending
 	switch {
-	case lack <= 0:
+	case shortfall <= 0:
 		return true
-	case held > most:
+	case held > maxHeld:
 		evictScript()
-		return held >= lack
+		return held >= shortfall
 	case largest == nil:
 		return false
 	}
 	if !largest.evicted.Swap(true) {
 		// Evict on a new goroutine, because evict may lock the session and the caller may already
 		// hold another session's lock.
-		go largest.evict(most)
+		go largest.evict(maxHeld)
 	}
-	return most >= lack
+	return maxHeld >= shortfall
 }
 
 // evict discards the connection's unexecuted requests, and closes the connection once the replies
@@ -134,7 +134,7 @@ func (s *Session) evict(held int64) {
 			return
 		}
 		s.Fail(metrics.ClosedBufferLimit, fmt.Errorf("%s: %d bytes", request.ErrEvicted.Text, held))
-		s.Status.refused.Store(true)
+		s.Status.finalError.Store(true)
 		s.dropInput(request.ErrEvicted)
 		s.Interrupt(ClientHungUp)
 	})

@@ -30,7 +30,7 @@ const (
 const (
 	// minConnections is the number of connections that are allowed no matter how small buffer-limit
 	// is.
-	leastConnections = 64
+	minConnections = 64
 	// spareConnections is the number of connections accepted beyond the pool's capacity.
 	spareConnections = 16
 )
@@ -49,7 +49,7 @@ func (s *Shared) UseDriver(driver netloop.Driver) {
 
 // connectionsInPool returns the number of connections that would fit in an otherwise empty pool.
 func (s *Shared) connectionsInPool() int64 {
-	return max(s.Buffers.Pool.Limit()/int64(s.connectionBytes), leastConnections)
+	return max(s.Buffers.Pool.Limit()/int64(s.connectionBytes), minConnections)
 }
 
 // connectionsFit reports whether there is enough memory for the open connections. A minimum number
@@ -58,7 +58,7 @@ func (s *Shared) connectionsInPool() int64 {
 func (s *Shared) connectionsFit() bool {
 	open := s.openConnections()
 	guaranteedBytes := min(s.Buffers.MinCapacity()/2, s.Buffers.Limit()/8)
-	guaranteed := max(guaranteedBytes/int64(s.connectionBytes), leastConnections)
+	guaranteed := max(guaranteedBytes/int64(s.connectionBytes), minConnections)
 	return open <= guaranteed || s.Buffers.Pool.Used() <= s.Buffers.Pool.Limit()
 }
 
@@ -102,7 +102,7 @@ func (s *Session) AdmitOnSpare() error {
 		return nil
 	}
 	s.Closing = true
-	s.Shared.refuse(s.RemoteAddr, metrics.ClosedTooMany)
+	s.Shared.reject(s.RemoteAddr, metrics.ClosedTooMany)
 	return errTooManyClients
 }
 

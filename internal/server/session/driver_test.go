@@ -12,7 +12,7 @@ import (
 // An evicted connection releases its share of buffer-limit immediately, and other connections may
 // then use it. Its buffers must therefore be collectable after Close, even while a pending reply
 // keeps the session reachable.
-func TestClose_FreesTheBuffersOfASessionThatIsStillReferredTo(t *testing.T) {
+func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 	buffers := map[string]weak.Pointer[byte]{}
 	allocate := func(name string) []byte {
 		buf := make([]byte, 1<<20)

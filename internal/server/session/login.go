@@ -18,7 +18,7 @@ type Login struct {
 	// Permissions is the user that requests are checked against (request.Caller.User). It is nil if
 	// the user is the default user with full permissions and no password, so that a server without
 	// ACLs skips all checks.
-	Rights *auth.User
+	Permissions *auth.User
 	// removed is set if the user was deleted. The connection must not fall back to the default user
 	// in that case.
 	removed bool
@@ -46,13 +46,13 @@ var nobody = &auth.User{}
 func (l *Login) setUser(user *auth.User) {
 	s := l.session
 	l.User = user
-	l.Rights = user
+	l.Permissions = user
 	l.Early = user != nil && user.Guest
 	switch {
 	case user == nil:
-		l.Rights = nobody
+		l.Permissions = nobody
 	case user.Unrestricted() && !user.NeedsPassword() && user.Name == auth.DefaultName:
-		l.Rights = nil
+		l.Permissions = nil
 	}
 	s.RequestReusable = false
 	s.Status.user.Store(user)
@@ -150,7 +150,7 @@ func (l *Login) Authenticate(command, name, password string) (*auth.User, error)
 	status.hashing.Store(false)
 	if err != nil && err != auth.ErrLoading {
 		shared.Counters.AuthFailures.Add(1)
-		l.recordRefusal(Refusal{Reason: "auth", Context: AtTopLevel, Object: command, User: name})
+		l.addToACLLog(ACLLogEntry{Reason: "auth", Context: AtTopLevel, Object: command, User: name})
 	}
 	return user, err
 }
@@ -190,7 +190,7 @@ const Revoked = "the user was removed, lost permission for a subscription, or wa
 // CloseRevoked closes every connection whose login has been revoked, or whose user is no longer
 // permitted one of its subscriptions. It skips connections that are in the middle of changing
 // users, and reports whether own was skipped for that reason. own may be nil.
-func (s *Shared) EndRevoked(own *Session) (ownRevoked bool) {
+func (s *Shared) CloseRevoked(own *Session) (ownRevoked bool) {
 	subscribers := s.Hub.Revoked()
 	for _, ses := range s.Sessions.Open() {
 		switch {

@@ -52,7 +52,7 @@ func (s *Session) CheckOutput(held int, progress bool) {
 func (s *Session) limitOutput(held int) {
 	c := s.Shared.Live.Current()
 	if c.OutputLimit > 0 && int64(held) > c.OutputLimit {
-		s.refuseOutput(&OutputError{
+		s.failOutput(&OutputError{
 			metrics.ClosedOutputLimit,
 			fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit),
 		})
@@ -71,12 +71,12 @@ func (s *Session) dropSlowReader(why string) {
 }
 
 // failOutput closes the connection after sending the remaining replies, followed by err.
-func (s *Session) refuseOutput(err *OutputError) {
+func (s *Session) failOutput(err *OutputError) {
 	if s.Closing {
 		return
 	}
 	s.FrontEnd.WriteFinalError(err)
-	s.Status.refused.Store(true)
+	s.Status.finalError.Store(true)
 	s.Fail(err.reason, err)
 }
 

@@ -20,14 +20,14 @@ const TrimAfter = 3 * time.Second
 
 // finalErrorTimeout is how long a connection may remain without traffic after failOutput has queued
 // its final error. When it expires, the remaining replies are discarded.
-const refusedTimeout = 5 * time.Second
+const finalErrorTimeout = 5 * time.Second
 
 // reject counts and logs a rejected connection, and returns the reply to send before closing it.
 // The client's protocol is not known yet, so the reply is a RESP error, which is also
 // human-readable. The Go client recognizes these messages.
-func (s *Shared) refuse(remote netip.AddrPort, reason metrics.CloseReason) []byte {
+func (s *Shared) reject(remote netip.AddrPort, reason metrics.CloseReason) []byte {
 	count := s.Counters.Closed[reason].Add(1)
-	if _, ok := s.refusalLog.MayLog(s.NowMs()); ok {
+	if _, ok := s.rejectLog.MayLog(s.NowMs()); ok {
 		s.Logger.Warn("connections rejected", "reason", reason.String(), "remote", remote, "refused_so_far", count)
 	}
 	if reason == metrics.ClosedShutdown {
@@ -99,7 +99,7 @@ func (s *Shared) Reap(ses *Session, now int64) {
 		m.LastActive.Store(now)
 	case over(m.frameSince.Load(), c.FrameTimeout):
 		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not fully received in time (frame-timeout)")
-	case m.refused.Load() && over(m.OutSince.Load(), refusedTimeout):
+	case m.finalError.Load() && over(m.OutSince.Load(), finalErrorTimeout):
 		if !ses.Disconnecting.Swap(true) {
 			ses.Link.Disconnect() // already counted and logged
 		}

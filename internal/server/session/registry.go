@@ -23,7 +23,7 @@ type registry struct {
 // A limit of zero means no limit. Admit calls enter to create the session while holding the
 // registry's lock.
 func (d *registry) Admit(
-	from netip.Addr, most, mostPerAddress int, enter func() *Session,
+	from netip.Addr, limit, perAddressLimit int, enter func() *Session,
 ) (*Session, metrics.CloseReason) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -31,9 +31,9 @@ func (d *registry) Admit(
 	switch {
 	case d.closed:
 		return nil, metrics.ClosedShutdown
-	case most > 0 && clients >= most:
+	case limit > 0 && clients >= limit:
 		return nil, metrics.ClosedTooMany
-	case mostPerAddress > 0 && d.perAddress[from] >= mostPerAddress:
+	case perAddressLimit > 0 && d.perAddress[from] >= perAddressLimit:
 		return nil, metrics.ClosedTooManyFromAddress
 	}
 	c := enter()

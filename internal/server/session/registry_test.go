@@ -58,17 +58,17 @@ func TestRegistry_EnforcesItsLimits(t *testing.T) {
 func TestRegistry_AdmitsAllConnectionsWithoutLimits(t *testing.T) {
 	d := newRegistry()
 	for i := range 1000 {
-		if _, refused := d.Admit(here, 0, 0, func() *Session { return new(Session) }); refused != metrics.ClosedNot {
-			t.Fatalf("Admit rejected connection %d with %q, want no limit", i, refused)
+		if _, reason := d.Admit(here, 0, 0, func() *Session { return new(Session) }); reason != metrics.ClosedNot {
+			t.Fatalf("Admit rejected connection %d with %q, want no limit", i, reason)
 		}
 	}
 }
 
-func TestAccept_RefusalsAreLoggedOncePerSecond(t *testing.T) {
+func TestAccept_RejectionsAreLoggedOncePerSecond(t *testing.T) {
 	var shared Shared
 	logged := 0
 	for now := int64(5000); now < 7500; now += 10 {
-		if _, ok := shared.refusalLog.MayLog(now); ok {
+		if _, ok := shared.rejectLog.MayLog(now); ok {
 			logged++
 		}
 	}

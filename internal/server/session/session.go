@@ -177,7 +177,7 @@ type Status struct {
 	pending    atomic.Bool  // a reply is pending, so the client is not idle
 	frameSince atomic.Int64 // when the incomplete request began, or 0 if none
 	OutSince   atomic.Int64 // when waiting output last made progress, or 0 if none
-	refused    atomic.Bool  // a final error has been queued; see failOutput
+	finalError atomic.Bool  // a final error has been queued; see failOutput
 	trimmed    atomic.Int64 // when the reaper last freed the session's buffers
 }
 

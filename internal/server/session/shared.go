@@ -50,7 +50,7 @@ type Options struct {
 	Removal func() error
 	// SinceLastProbe returns the time since this process last reached a working leader. If it is
 	// nil, that time is taken to be zero.
-	ProofAge func() time.Duration
+	SinceLastProbe func() time.Duration
 	// ConfirmNodes waits for the other nodes to confirm a revision of the users (see
 	// peers.Trust.Confirm). It is nil if the node has no peers.
 	ConfirmNodes func(ctx context.Context, revision uint64) (unconfirmed, stopped []string)
@@ -128,13 +128,13 @@ type Shared struct {
 	ledBy        *ring.Table // the slot table at that time
 
 	Sessions    registry
-	refusalLog  metrics.LogLimiter // keeps rejected connections from flooding the log
+	rejectLog   metrics.LogLimiter // keeps rejected connections from flooding the log
 	NextID      atomic.Uint64
 	Descriptors netloop.Descriptors
 	// Buffers charges the memory of all connections and scripts against buffer-limit. Memory that
 	// belongs to a single connection is charged through Session.Account.
 	Buffers          *budget.Budget
-	BufferRefusals   atomic.Uint64 // requests rejected because Buffers was exhausted
+	BufferRejections atomic.Uint64 // requests rejected because Buffers was exhausted
 	connectionBytes  int           // see UseDriver
 	bufferQueue      bufferQueue
 	repliesWaited    atomic.Bool  // a request has waited for memory since the last reaper pass
@@ -147,7 +147,7 @@ type Shared struct {
 	Counters         metrics.Counters
 	internalCounters metrics.Counters // console and forwarded traffic, excluded from the load
 	Audited          metrics.Events   // the most recent audit log lines
-	Refusals         Refusals
+	ACLLog           ACLLog
 	Rates            metrics.Rates
 	SlowLog          metrics.SlowLog
 	LargeRequests    metrics.CommandLog
@@ -189,7 +189,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 	if s.HasProxy() {
 		s.Hub.Bus = s.Bus
 	}
-	s.Users.OnChange(func() { s.EndRevoked(nil) })
+	s.Users.OnChange(func() { s.CloseRevoked(nil) })
 	s.Scripts = script.New(script.Options{
 		Version: redisVersion, MaxMemory: script.DefaultMaxMemory, IdleVMs: script.Concurrency(),
 		Budget:       compileBudget{s},
@@ -251,8 +251,8 @@ func (o *Options) setDefaults() {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	if o.ProofAge == nil {
-		o.ProofAge = func() time.Duration { return 0 }
+	if o.SinceLastProbe == nil {
+		o.SinceLastProbe = func() time.Duration { return 0 }
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Parameters == nil {

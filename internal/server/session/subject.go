@@ -29,7 +29,7 @@ type Subject struct {
 const (
 	itemScript = iota
 	itemKey
-	itemCutKey
+	itemTruncatedKey
 )
 
 const (
@@ -121,7 +121,7 @@ func namesScript(c *request.Command) bool {
 
 func (s *Subject) addItem(kind byte, name []byte) {
 	if kind == itemKey && len(name) > maxItemBytes {
-		kind = itemCutKey
+		kind = itemTruncatedKey
 	}
 	name = name[:min(len(name), maxItemBytes)]
 	free := s.items[s.size:]
@@ -147,7 +147,7 @@ func (s *Subject) Describe(name string) (c metrics.LoggedCommand) {
 			addScript(&c, resp.OneLine(item))
 			continue
 		}
-		key := wire.SlowKey{Name: metrics.KeyName(item), Stored: item, Cut: kind == itemCutKey}
+		key := wire.SlowKey{Name: metrics.KeyName(item), Stored: item, Cut: kind == itemTruncatedKey}
 		if key.Cut {
 			key.Name += "…"
 		}

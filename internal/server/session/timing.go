@@ -18,7 +18,7 @@ import (
 // batches of commands, where a batch is the commands executed from one piece of input.
 type Meter struct {
 	session *Session
-	Batch   metrics.Batch
+	Batch   metrics.CommandTally
 	Subject Subject // scripts and keys of the current batch
 	Counts  *metrics.Counters
 	// Traffic counts the connection itself, its bytes and its native operations. It differs from
@@ -71,7 +71,7 @@ func (m *Meter) EndBatch() {
 	var each time.Duration
 	if runs := m.Batch.Runs(); len(runs) > 0 {
 		took := time.Since(m.Batch.Began)
-		each = m.Batch.Each(took) + m.Waited
+		each = m.Batch.PerCommand(took) + m.Waited
 		took += m.Waited
 		m.deferCounting(runs, each, took)
 		if shared := m.session.Shared; took > min(metrics.SlowAfter, shared.SlowLimit()) || shared.tracer != nil {
@@ -149,11 +149,11 @@ func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Durat
 
 // NoteLarge adds a client's command to the log of large requests or large replies. The log retains
 // up to maxEntries commands.
-func (s *Shared) NoteLarge(ses *Session, log *metrics.CommandLog, most int, args []string, bytes int) {
+func (s *Shared) NoteLarge(ses *Session, log *metrics.CommandLog, maxEntries int, args []string, bytes int) {
 	if ses.Meter.OfClient() {
 		c := metrics.LoggedCommand{Args: args, Bytes: int64(bytes)}
 		setClient(&c, ses)
-		log.Keep(c, most, s.Buffers.Base()/64)
+		log.Keep(c, maxEntries, s.Buffers.Base()/64)
 	}
 }
 

@@ -62,7 +62,7 @@ func (s *Session) RedisTopology() *wire.Topology {
 		return t
 	}
 	shown := *t
-	shown.Nodes = slices.DeleteFunc(slices.Clone(t.Nodes), lacksRedisClusterPort)
+	shown.Nodes = slices.DeleteFunc(slices.Clone(t.Nodes), hasNoRedisClusterPort)
 	all := wire.TopologyPartition{Leader: wire.NoLeader}
 	for i, n := range shown.Nodes {
 		shown.Nodes[i].Address = n.RedisClusterAddress
@@ -78,7 +78,7 @@ func (s *Session) RedisTopology() *wire.Topology {
 	return &shown
 }
 
-func lacksRedisClusterPort(n wire.TopologyNode) bool { return n.RedisClusterAddress == "" }
+func hasNoRedisClusterPort(n wire.TopologyNode) bool { return n.RedisClusterAddress == "" }
 
 func isRunning(n wire.TopologyNode) bool { return n.State != wire.StateDown }
 
@@ -87,7 +87,7 @@ func isRunning(n wire.TopologyNode) bool { return n.State != wire.StateDown }
 func (s *Session) canRedirect() bool {
 	if t, version := s.Shared.Local.Topology(); version != s.portsCheckedAt {
 		s.portsCheckedAt = version
-		s.portMissing = len(t.Nodes) > 1 && slices.ContainsFunc(t.Nodes, lacksRedisClusterPort)
+		s.portMissing = len(t.Nodes) > 1 && slices.ContainsFunc(t.Nodes, hasNoRedisClusterPort)
 	}
 	return !s.portMissing
 }

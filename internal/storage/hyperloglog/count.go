@@ -45,7 +45,7 @@ func (all *ranks) raise(v []byte) error {
 	i := 0
 	for r := runAt(v, header); r.at < len(v); r = runAt(v, r.at+r.size) {
 		if r.n == 0 || i+r.n > registers {
-			return ErrDamaged
+			return ErrCorrupt
 		}
 		for j := i; r.rank > 0 && j < i+r.n; j++ {
 			all[j] = max(all[j], r.rank)
@@ -53,7 +53,7 @@ func (all *ranks) raise(v []byte) error {
 		i += r.n
 	}
 	if i != registers {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	return nil
 }
@@ -94,11 +94,11 @@ func newSparse(all *ranks) []byte {
 		rank := all[i]
 		n := 1
 		// Only runs of zeros can exceed the maximum run length.
-		for i+n < registers && all[i+n] == rank && (rank == 0 || n < runMost) {
+		for i+n < registers && all[i+n] == rank && (rank == 0 || n < maxRunLen) {
 			n++
 		}
 		v = appendRun(v, n, rank)
-		if rank > rankMost || len(v) > sparseMost {
+		if rank > maxSparseRank || len(v) > maxSparseLen {
 			return nil
 		}
 		i += n
@@ -157,13 +157,13 @@ func (h *histogram) count(v []byte) error {
 	total := 0
 	for r := runAt(v, header); r.at < len(v); r = runAt(v, r.at+r.size) {
 		if r.n == 0 {
-			return ErrDamaged
+			return ErrCorrupt
 		}
 		h[r.rank] += r.n
 		total += r.n
 	}
 	if total != registers {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	return nil
 }

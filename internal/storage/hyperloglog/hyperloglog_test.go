@@ -31,7 +31,7 @@ func estimate(t testing.TB, values ...[]byte) uint64 {
 }
 
 // The expected values were recorded from Redis 7.2 after PFADD k 0 1 2 ...
-func TestHyperLogLog_ValuesAndEstimatesAreThoseOfRedis(t *testing.T) {
+func TestHyperLogLog_ValuesAndEstimatesMatchRedis(t *testing.T) {
 	v := New()
 	added := 0
 	for _, test := range []struct {
@@ -84,7 +84,7 @@ func TestHyperLogLog_StandardErrorIsAsPromised(t *testing.T) {
 	}
 }
 
-func TestMerge_IsTheValueOfAllElements(t *testing.T) {
+func TestMerge_EqualsAddingAllElements(t *testing.T) {
 	for _, sizes := range [][2]int{{0, 0}, {0, 5}, {100, 100}, {900, 900}, {100, 5000}, {5000, 6000}} {
 		a := add(t, New(), 0, sizes[0])
 		b := add(t, New(), 1e6, 1e6+sizes[1])
@@ -152,7 +152,7 @@ func TestHyperLogLog_StoredEstimateIsUsed(t *testing.T) {
 }
 
 // FuzzCorruptValues checks that arbitrary strings, which clients can supply, never cause a panic.
-func FuzzDamagedValues(f *testing.F) {
+func FuzzCorruptValues(f *testing.F) {
 	f.Add(New(), []byte("a"))
 	f.Add(add(f, New(), 0, 50), []byte("a"))
 	f.Add(append(New()[:header], 0x80, 0xff, 0x40), []byte("b"))
@@ -170,7 +170,7 @@ func FuzzDamagedValues(f *testing.F) {
 			t.Fatalf("Merge error = %v, Count error = %v, want both or neither to fail", err, countErr)
 		}
 		if err != nil {
-			if !errors.Is(err, ErrDamaged) {
+			if !errors.Is(err, ErrCorrupt) {
 				t.Fatal(err)
 			}
 			return

@@ -26,8 +26,8 @@ func runAt(v []byte, at int) run {
 }
 
 const (
-	rankMost = 32 // highest rank that a run can encode
-	runMost  = 4  // longest run of nonzero registers
+	maxSparseRank = 32 // highest rank that a run can encode
+	maxRunLen     = 4  // longest run of nonzero registers
 )
 
 // appendRun appends a run of n registers with the given rank. Only a run of zeros may be longer
@@ -52,7 +52,7 @@ func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
 	first := 0
 	for ; first+r.n <= index; r = runAt(v, r.at+r.size) {
 		if r.n == 0 {
-			return nil, ErrDamaged
+			return nil, ErrCorrupt
 		}
 		before = r.at
 		first += r.n
@@ -60,14 +60,14 @@ func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
 	if r.rank >= rank {
 		return nil, nil
 	}
-	if rank > rankMost {
+	if rank > maxSparseRank {
 		return setInDense(v, index, rank)
 	}
 	var scratch [5]byte
 	parts := appendRun(scratch[:0], index-first, r.rank)
 	parts = appendRun(parts, 1, rank)
 	parts = appendRun(parts, first+r.n-1-index, r.rank)
-	if longer := len(parts) - r.size; longer > 0 && len(v)+longer > sparseMost {
+	if longer := len(parts) - r.size; longer > 0 && len(v)+longer > maxSparseLen {
 		return setInDense(v, index, rank)
 	}
 	result := make([]byte, 0, len(v)+len(parts)-r.size)
@@ -90,7 +90,7 @@ func joinRuns(v []byte, at, end int) []byte {
 	for at < end {
 		a := runAt(v, at)
 		b := runAt(v, at+a.size)
-		if a.rank == 0 || a.rank != b.rank || a.n+b.n > runMost {
+		if a.rank == 0 || a.rank != b.rank || a.n+b.n > maxRunLen {
 			at += a.size
 			continue
 		}

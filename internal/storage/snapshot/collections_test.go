@@ -49,7 +49,7 @@ func fill(t *store.Table, prefix string, n int) {
 
 // TestCollections_SurviveRoundTrip writes and reloads small collections, collections that span many
 // blocks, and an element that is larger than a block.
-func TestCollections_ComeBackFromAFile(t *testing.T) {
+func TestCollections_SurviveRoundTrip(t *testing.T) {
 	table := store.New(store.Options{})
 	back := store.New(store.Options{})
 	defer table.Close()

@@ -22,26 +22,26 @@ const crashSeeds = 12
 // crashEverywhere runs work on a disk prepared by setup, and simulates a power failure before every
 // operation that modifies the disk and after the last one. It calls inspect with the file system
 // that would survive each failure.
-func crashEverywhere(t *testing.T, setup func(vfs.FS), work func(vfs.FS) error, look func(after string, left vfs.FS)) {
+func crashEverywhere(t *testing.T, setup func(vfs.FS), work func(vfs.FS) error, inspect func(after string, left vfs.FS)) {
 	t.Helper()
 	disk := newMem(t)
 	setup(disk)
-	cut := func(at string) {
-		look(at, disk.CrashClone(nil))
+	crash := func(at string) {
+		inspect(at, disk.CrashClone(nil))
 		for seed := range int64(crashSeeds) {
-			look(at, disk.CrashClone(rand.New(rand.NewSource(seed))))
+			inspect(at, disk.CrashClone(rand.New(rand.NewSource(seed))))
 		}
 	}
 	boundaries := 0
 	err := work(vfs.Inject(disk, func(op vfs.Op) error {
 		if op.Kind.Changes() {
 			boundaries++
-			cut("before " + op.Kind.String() + " of " + op.Name)
+			crash("before " + op.Kind.String() + " of " + op.Name)
 		}
 		return nil
 	}))
 	check(t, err)
-	cut("at the end")
+	crash("at the end")
 	if boundaries < 3 {
 		t.Errorf("saw %d crash points, want at least 3", boundaries)
 	}
@@ -98,7 +98,7 @@ func TestCrash_LeavesTheOldSnapshotOrTheNew(t *testing.T) {
 		})
 }
 
-func TestCrash_WhileASnapshotIsWrittenAgainLeavesOneOfThem(t *testing.T) {
+func TestCrash_WhileRewritingASnapshotLeavesOneCopy(t *testing.T) {
 	crashEverywhere(t,
 		func(fs vfs.FS) { write(t, fs, testMeta(1, 90), numbered(90)) },
 		func(fs vfs.FS) error {
@@ -139,7 +139,7 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 			writeFileBytes(t, fs, info.Path, b)
 		},
 		func(fs vfs.FS) error {
-			_, err := LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{Open: nowhere})
+			_, err := LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{Open: discardEntries})
 			if err != nil {
 				return err
 			}
@@ -158,7 +158,7 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 					bad++
 				}
 			}
-			l, err := LoadAll(context.Background(), left, testDir, []uint32{1}, LoadOptions{Open: nowhere})
+			l, err := LoadAll(context.Background(), left, testDir, []uint32{1}, LoadOptions{Open: discardEntries})
 			check(t, err)
 			if i := l[0].Meta.Index; (i != 60 && i != 80) || bad != 1 || l[0].MustReach < 70 {
 				t.Errorf("%s: got index %d, MustReach %d and %d corrupt files; want index 60 or 80, "+
@@ -168,7 +168,7 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 }
 
 // discardEntries is a LoadOptions.Open function that ignores all entries.
-func nowhere(Meta) (Sink, error) { return Each(func(*store.Entry) error { return nil }), nil }
+func discardEntries(Meta) (Sink, error) { return Each(func(*store.Entry) error { return nil }), nil }
 
 // TestCrash_FailingDiskPublishesNothing fails each disk operation performed by Write in turn, and
 // checks that no partial file is left behind.
@@ -210,7 +210,7 @@ func TestCrash_FailingDiskPublishesNothing(t *testing.T) {
 	}
 }
 
-func TestCrash_FullDiskGivesItsSpaceBackAndRecovers(t *testing.T) {
+func TestCrash_FailedWriteOnFullDiskFreesItsSpace(t *testing.T) {
 	disk := newMem(t)
 	write(t, disk, testMeta(1, 50), numbered(50))
 	used := disk.Used()

@@ -25,7 +25,7 @@ const (
 	// system may keep other threads waiting.
 	dutySlice = time.Millisecond
 	// maxDutyPause caps the length of a pause, in case the work was blocked for a long time.
-	dutyRest = 100 * time.Millisecond
+	maxDutyPause = 100 * time.Millisecond
 	// dutyEntries is the minimum number of entries processed between reads of the clock.
 	dutyEntries = 64
 )
@@ -36,16 +36,16 @@ func NewDutyCycle(clock func() time.Time) *DutyCycle { return &DutyCycle{clock: 
 // Throttle should be called between units of work, and may be called as often as is convenient. If
 // the current slice has been used up, it sleeps. Otherwise it yields to any requests that are
 // waiting for this processor.
-func (d *DutyCycle) Rest(ctx context.Context) error {
+func (d *DutyCycle) Throttle(ctx context.Context) error {
 	if d == nil {
 		return nil
 	}
-	rest := d.due()
-	if rest == 0 {
+	pause := d.due()
+	if pause == 0 {
 		d.yield()
 		return nil
 	}
-	if !timeutil.Sleep(ctx, rest) {
+	if !timeutil.Sleep(ctx, pause) {
 		return ctx.Err()
 	}
 	d.begun = d.clock()
@@ -77,7 +77,7 @@ func (d *DutyCycle) due() time.Duration {
 		return 0
 	}
 	if worked := now.Sub(d.begun); worked >= dutySlice {
-		return min(worked, dutyRest)
+		return min(worked, maxDutyPause)
 	}
 	return 0
 }
@@ -92,7 +92,7 @@ func (d *DutyCycle) Sink(ctx context.Context, sink Sink) Sink {
 		n += len(entries)
 		if n >= dutyEntries {
 			n = 0
-			if err := d.Rest(ctx); err != nil {
+			if err := d.Throttle(ctx); err != nil {
 				return err
 			}
 		}

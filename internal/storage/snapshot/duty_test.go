@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-func TestDuty_RestsForAsLongAsItWorked(t *testing.T) {
+func TestDuty_PausesForAsLongAsItWorked(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDutyCycle(func() time.Time { return now })
 	if got := d.due(); got != 0 {
 		t.Fatalf("due() before any work = %v, want 0", got)
 	}
 	for _, c := range []struct{ worked, rest time.Duration }{
-		{dutySlice - 1, 0},                         // still within the slice
-		{1, dutySlice},                             // the slice ends here
-		{3 * dutySlice, 4 * dutySlice},             // all the time since the slice began
-		{time.Hour, dutyRest}, {-2 * time.Hour, 0}, // a backward clock jump starts a new slice
+		{dutySlice - 1, 0},                             // still within the slice
+		{1, dutySlice},                                 // the slice ends here
+		{3 * dutySlice, 4 * dutySlice},                 // all the time since the slice began
+		{time.Hour, maxDutyPause}, {-2 * time.Hour, 0}, // a backward clock jump starts a new slice
 		{dutySlice, dutySlice},
 	} {
 		now = now.Add(c.worked)
@@ -27,11 +27,11 @@ func TestDuty_RestsForAsLongAsItWorked(t *testing.T) {
 	}
 }
 
-func TestDuty_BeginsASliceAfterEachRest(t *testing.T) {
+func TestDuty_BeginsASliceAfterEachPause(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDutyCycle(func() time.Time { return now })
 	for range 3 {
-		if err := d.Rest(t.Context()); err != nil {
+		if err := d.Throttle(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		now = now.Add(dutySlice)
@@ -41,17 +41,17 @@ func TestDuty_BeginsASliceAfterEachRest(t *testing.T) {
 	}
 }
 
-func TestDuty_RestEndsWithItsContext(t *testing.T) {
+func TestDuty_CancellationInterruptsPause(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDutyCycle(func() time.Time { return now })
-	_ = d.Rest(t.Context())
+	_ = d.Throttle(t.Context())
 	now = now.Add(time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := d.Rest(ctx); !errors.Is(err, context.Canceled) {
+	if err := d.Throttle(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("Throttle() with a canceled context = %v, want %v", err, context.Canceled)
 	}
-	if err := (*DutyCycle)(nil).Rest(ctx); err != nil {
+	if err := (*DutyCycle)(nil).Throttle(ctx); err != nil {
 		t.Errorf("Throttle() on a nil DutyCycle = %v, want nil", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 // stripe. The entries and the memory that they point to are valid only until the call returns.
 type Sink = func([]store.Entry) error
 
-const sinkEntries = store.LoadAtOnce
+const sinkEntries = store.LoadBatchSize
 
 // Each returns a Sink that calls fn for each entry.
 func Each(fn func(*store.Entry) error) Sink {

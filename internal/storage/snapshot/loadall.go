@@ -169,14 +169,14 @@ func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 // helpersFor returns the number of helper goroutines to use, in addition to the reader, for a file
 // of the given size.
 func (l *loader) helpersFor(bytes int64) int {
-	const most = 15 // one reader cannot keep more than this busy
+	const maxHelpers = 15 // one reader cannot keep more than this busy
 	if !l.o.ConcurrentSinks || l.o.Workers <= 1 {
 		return 0
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	share := float64(bytes) / float64(max(l.total, 1))
-	return min(max(int(math.Ceil(share*float64(l.o.Workers)))-1, 0), most)
+	return min(max(int(math.Ceil(share*float64(l.o.Workers)))-1, 0), maxHelpers)
 }
 
 // prepare configures a reader and checks its header before any blocks are read.

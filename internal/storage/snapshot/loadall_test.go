@@ -48,7 +48,7 @@ func flip(t *testing.T, fs vfs.FS, path string) {
 	writeFileBytes(t, fs, path, b)
 }
 
-func TestLoadAll_GroupsLoadInParallelEachFromItsNewest(t *testing.T) {
+func TestLoadAll_LoadsNewestSnapshotOfEachGroup(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	fs := newMem(t)
 	groups := []uint32{9, 0, 2, 3, 4, 5} // 9 has no snapshot; results must keep this order
@@ -101,7 +101,7 @@ func TestLoadAll_GroupsLoadInParallelEachFromItsNewest(t *testing.T) {
 	}
 }
 
-func TestLoadAll_BadFileIsSetAsideAndTheOneBeforeItIsUsed(t *testing.T) {
+func TestLoadAll_RenamesCorruptFileAndFallsBack(t *testing.T) {
 	fs := newMem(t)
 	for _, i := range []uint64{10, 600, 700} {
 		write(t, fs, testMeta(1, i), incompressible(int(i), 700, 1))
@@ -141,11 +141,11 @@ func TestLoadAll_BadFileIsSetAsideAndTheOneBeforeItIsUsed(t *testing.T) {
 	}
 }
 
-func TestLoadAll_WithEverySnapshotBadTheGroupIsEmptyAndKnownToBeBehind(t *testing.T) {
+func TestLoadAll_ReportsMustReachWhenAllSnapshotsAreCorrupt(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, testMeta(1, 50), numbered(50))
 	flip(t, fs, pathOf(1, 50))
-	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{Open: nowhere})
+	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{Open: discardEntries})
 	check(t, err)
 	if l := loaded[0]; l.Path != "" || l.Meta.Index != 0 || l.MustReach != 50 || len(l.Problems) != 1 {
 		t.Errorf("LoadAll() = %+v, want no snapshot, MustReach 50 and one problem", l)
@@ -168,7 +168,7 @@ func TestLoadAll_SettingAsideKeepsEarlierBadFiles(t *testing.T) {
 	assertNames(t, fs, FileName(1, 50)+".bad", FileName(1, 50)+".bad.2", FileName(1, 50)+".bad.3")
 }
 
-func TestLoadAll_FileThatCannotBeReadIsPassedOverAndLeftInPlace(t *testing.T) {
+func TestLoadAll_SkipsUnreadableFileWithoutRenaming(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, testMeta(1, 10), numbered(10))
 	write(t, fs, testMeta(1, 20), numbered(20))
@@ -178,7 +178,7 @@ func TestLoadAll_FileThatCannotBeReadIsPassedOverAndLeftInPlace(t *testing.T) {
 		}
 		return nil
 	})
-	loaded, err := LoadAll(context.Background(), broken, testDir, []uint32{1}, LoadOptions{Open: nowhere})
+	loaded, err := LoadAll(context.Background(), broken, testDir, []uint32{1}, LoadOptions{Open: discardEntries})
 	check(t, err)
 	l := loaded[0]
 	if l.Meta.Index != 10 || l.MustReach != 20 || len(l.Problems) != 1 || l.Problems[0].Aside != "" || !errors.Is(l.Problems[0].Err, syscall.EIO) {
@@ -187,7 +187,7 @@ func TestLoadAll_FileThatCannotBeReadIsPassedOverAndLeftInPlace(t *testing.T) {
 	assertNames(t, fs, FileName(1, 10), FileName(1, 20))
 }
 
-func TestLoadAll_WhatIsNotDamageEndsTheStartAndMovesNothing(t *testing.T) {
+func TestLoadAll_OtherErrorsAbortWithoutRenaming(t *testing.T) {
 	newer := func(fs vfs.FS) {
 		b := readFile(t, fs, pathOf(1, 20))
 		binary.LittleEndian.PutUint32(b[8:], formatVersion+1)
@@ -200,9 +200,9 @@ func TestLoadAll_WhatIsNotDamageEndsTheStartAndMovesNothing(t *testing.T) {
 		options LoadOptions
 		want    error
 	}{
-		"a newer version":       {prepare: newer, options: LoadOptions{Open: nowhere}, want: ErrVersion},
-		"another cluster":       {options: LoadOptions{Open: nowhere, Cluster: [16]byte{8}}, want: ErrForeign},
-		"other partition count": {options: LoadOptions{Open: nowhere, Partitions: 32}, want: ErrForeign},
+		"a newer version":       {prepare: newer, options: LoadOptions{Open: discardEntries}, want: ErrVersion},
+		"another cluster":       {options: LoadOptions{Open: discardEntries, Cluster: [16]byte{8}}, want: ErrForeign},
+		"other partition count": {options: LoadOptions{Open: discardEntries, Partitions: 32}, want: ErrForeign},
 		"open fails":            {options: LoadOptions{Open: func(Meta) (Sink, error) { return nil, full }}, want: full},
 		"the sink fails":        {options: LoadOptions{Open: func(Meta) (Sink, error) { return Each(func(*store.Entry) error { return full }), nil }}, want: full},
 	} {
@@ -222,7 +222,7 @@ func TestLoadAll_WhatIsNotDamageEndsTheStartAndMovesNothing(t *testing.T) {
 	}
 }
 
-func TestLoadAll_LoadingEndsWithTheContext(t *testing.T) {
+func TestLoadAll_StopsWhenCanceled(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	fs := newMem(t)
 	for g := range uint32(8) {
@@ -238,7 +238,7 @@ func TestLoadAll_LoadingEndsWithTheContext(t *testing.T) {
 	}
 }
 
-func TestList_GivesGroupsInOrderNewestFirst(t *testing.T) {
+func TestList_SortsByGroupThenNewestFirst(t *testing.T) {
 	fs := newMem(t)
 	for _, at := range [][2]uint64{{2, 5}, {1, 7}, {1, 100}, {2, 50}, {100_000, 1}} {
 		write(t, fs, testMeta(uint32(at[0]), at[1]), numbered(int(at[1])))
@@ -261,7 +261,7 @@ func TestList_GivesGroupsInOrderNewestFirst(t *testing.T) {
 	}
 }
 
-func TestLoadAll_LogMayGoUpToTheOldestSnapshotThatIsKept(t *testing.T) {
+func TestLoadAll_JoinIndexIsOldestRetainedSnapshot(t *testing.T) {
 	infos := []Info{
 		{Meta: Meta{Group: 1, Index: 100}},
 		{Meta: Meta{Group: 1, Index: 50}, Err: ErrCorrupt},
@@ -298,7 +298,7 @@ func TestPrune_KeepsTheNewestGoodOnes(t *testing.T) {
 	assertNames(t, fs, FileName(1, 3), FileName(1, 4), FileName(2, 1))
 }
 
-func TestDrop_LeavesNothingOfAGroupAndTouchesNoOther(t *testing.T) {
+func TestDrop_RemovesAllFilesOfOnlyOneGroup(t *testing.T) {
 	fs := newMem(t)
 	keep := []string{FileName(0, 4), FileName(11, 2), FileName(11, 3) + ".bad", "mine.tmp", FileName(11, 5) + ".tmp"}
 	drop := []string{FileName(1, 4), FileName(1, 2), FileName(1, 3) + ".bad", FileName(1, 3) + ".bad.2", FileName(1, 5) + ".tmp", receivedName(1, 9, [8]byte{7})}
@@ -321,7 +321,7 @@ func TestDrop_LeavesNothingOfAGroupAndTouchesNoOther(t *testing.T) {
 	}
 }
 
-func TestDrop_ThatWasCutOffCanBeRepeated(t *testing.T) {
+func TestDrop_CanBeRetriedAfterCrash(t *testing.T) {
 	crashEverywhere(t,
 		func(fs vfs.FS) {
 			for i := uint64(60); i <= 62; i++ {
@@ -347,7 +347,7 @@ func TestClean_RemovesOnlyUnfinishedSnapshots(t *testing.T) {
 	assertNames(t, fs, keep...)
 }
 
-func TestNames_AreRecognisedExactly(t *testing.T) {
+func TestNames_AreParsedStrictly(t *testing.T) {
 	for _, at := range [][2]uint64{{0, 0}, {1, 1}, {99_999, 5}, {100_000, 7}, {1<<32 - 1, 1<<64 - 1}} {
 		g, i, ok := ParseName(FileName(uint32(at[0]), at[1]))
 		if !ok || uint64(g) != at[0] || i != at[1] {

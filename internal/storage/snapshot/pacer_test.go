@@ -39,7 +39,7 @@ func TestPacer_PauseIsNotFollowedByABurst(t *testing.T) {
 	})
 }
 
-func TestPacer_WaitingEndsWithTheContext(t *testing.T) {
+func TestPacer_WaitStopsAtContextDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPacer(1, time.Now)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -51,7 +51,7 @@ func TestPacer_WaitingEndsWithTheContext(t *testing.T) {
 	})
 }
 
-func TestPacer_WithoutABoundNothingWaits(t *testing.T) {
+func TestPacer_DoesNotWaitWithoutLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		var none *Pacer

@@ -55,14 +55,14 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 		}
 	}
 
-	refused := errors.New("refused")
+	errSink := errors.New("refused")
 	err := load(Each(func(e *store.Entry) error {
 		if string(e.Key) == "key 7" {
-			return refused
+			return errSink
 		}
 		return nil
 	}))
-	if !errors.Is(err, refused) {
+	if !errors.Is(err, errSink) {
 		t.Errorf("LoadAll() = %v, want the Sink's error", err)
 	}
 }

@@ -27,7 +27,7 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 		}
 		m.State = from.State
 	}
-	src := &pulled{}
+	src := &fileSource{}
 	next, stop := iter.Pull(func(yield func([]store.Entry) bool) {
 		_, src.err = load(ctx, fs, path, nil, func(Meta) (Sink, error) {
 			return func(entries []store.Entry) error {
@@ -55,12 +55,12 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 // fileSource is a Source that yields the entries of a snapshot file. The iterator behind iter.Pull
 // writes to its fields, which is safe because the iterator never runs concurrently with its
 // consumer.
-type pulled struct {
+type fileSource struct {
 	next func() ([]store.Entry, bool)
 	err  error
 }
 
-func (p *pulled) Next(dst []store.Entry) []store.Entry {
+func (p *fileSource) Next(dst []store.Entry) []store.Entry {
 	entries, _ := p.next()
 	return append(dst[:0], entries...)
 }

@@ -27,7 +27,7 @@ func TestRebase_MovesTheSameStateToALaterIndex(t *testing.T) {
 	}
 }
 
-func TestRebase_OfNothingIsAnEmptySnapshot(t *testing.T) {
+func TestRebase_EmptyPathWritesEmptySnapshot(t *testing.T) {
 	fs := newMem(t)
 	info, err := Rebase(context.Background(), fs, testDir, "", testMeta(1, 900))
 	check(t, err)
@@ -37,7 +37,7 @@ func TestRebase_OfNothingIsAnEmptySnapshot(t *testing.T) {
 	}
 }
 
-func TestRebase_OfABadFilePublishesNothing(t *testing.T) {
+func TestRebase_CorruptSourcePublishesNothing(t *testing.T) {
 	fs := newMem(t)
 	from := write(t, fs, testMeta(1, 700), incompressible(700, 1000, 1))
 	flip(t, fs, from.Path)

@@ -50,7 +50,7 @@ func drawEntry(t *rapid.T, index uint64) store.Entry {
 	}
 }
 
-func TestRoundTrip_WhatIsWrittenIsLoaded(t *testing.T) {
+func TestRoundTrip_PreservesEntriesAndState(t *testing.T) {
 	property.Check(t, func(rt *rapid.T) {
 		fs := newMem(t)
 		m := testMeta(rapid.Uint32().Draw(rt, "group"), rapid.Uint64().Draw(rt, "index"))
@@ -86,7 +86,7 @@ func TestRoundTrip_WhatIsWrittenIsLoaded(t *testing.T) {
 	})
 }
 
-func TestRoundTrip_TableComesBackFromItsView(t *testing.T) {
+func TestRoundTrip_RestoresTableFromView(t *testing.T) {
 	const n = 20_000
 	table := store.New(store.Options{})
 	defer table.Close()
@@ -184,7 +184,7 @@ func TestLoad_AllocatesPerFileNotPerEntry(t *testing.T) {
 	}
 }
 
-func TestWrite_StopsWhenItsContextEnds(t *testing.T) {
+func TestWrite_StopsWhenCanceled(t *testing.T) {
 	fs := newMem(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	calls := 0
@@ -199,7 +199,7 @@ func TestWrite_StopsWhenItsContextEnds(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestWrite_NothingIsPublishedWithoutTheNodesConsent(t *testing.T) {
+func TestWrite_BeforePublishErrorPreventsPublishing(t *testing.T) {
 	fs := newMem(t)
 	no := errors.New("the log is not durable")
 	_, err := Write(context.Background(), fs, testDir, testMeta(1, 10), numbered(10), WriteOptions{
@@ -222,7 +222,7 @@ func TestWrite_NothingIsPublishedWithoutTheNodesConsent(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestLoad_EntryFromTheFutureIsRefused(t *testing.T) {
+func TestLoad_EntryNewerThanIndexIsRejected(t *testing.T) {
 	fs := newMem(t)
 	_, err := Write(context.Background(), fs, testDir, testMeta(1, 9), numbered(10), WriteOptions{})
 	if err == nil || !strings.Contains(err.Error(), "version 10, beyond the snapshot's index 9") {

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-func TestState_BeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
+func TestState_OversizedStateIsRejected(t *testing.T) {
 	fs := newMem(t)
 	m := testMeta(1, 10)
 	h := header{Meta: m, stateBytes: MaxStateBytes + 1}
@@ -50,7 +50,7 @@ func TestState_ListDoesNotReadTheState(t *testing.T) {
 
 // The meta group has the number 0 and only state, but pruning and fallback must work as for any
 // other group.
-func TestState_MetaGroupIsAGroupLikeOthers(t *testing.T) {
+func TestState_MetaGroupWorksLikeAnyOther(t *testing.T) {
 	fs := newMem(t)
 	meta := func(index uint64) Meta { return withState(testMeta(0, index), int(index)) }
 	for _, i := range []uint64{5, 10, 20} {
@@ -81,7 +81,7 @@ func TestState_MetaGroupIsAGroupLikeOthers(t *testing.T) {
 	}
 }
 
-func TestState_FileWhoseStateIsBadIsSetAsideBeforeItIsOpened(t *testing.T) {
+func TestState_CorruptStateIsDetectedBeforeOpen(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, withState(testMeta(1, 10), 100), numbered(10))
 	info := write(t, fs, withState(testMeta(1, 20), 100), numbered(20))

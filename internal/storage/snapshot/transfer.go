@@ -40,13 +40,13 @@ type outgoing struct {
 // Unlike [Write], it never publishes or syncs the file, so it does not delay the log or other users
 // of the disk. The file is removed when f is closed, or by [Clean] after a crash.
 func WriteForSend(
-	ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions,
+	ctx context.Context, fs vfs.FS, dir string, m Meta, src Source, o WriteOptions,
 ) (f io.ReadCloser, info Info, err error) {
 	fail := func(err error) (io.ReadCloser, Info, error) {
 		return nil, Info{}, fmt.Errorf("snapshot: write group %d at index %d for sending: %w", m.Group, m.Index, err)
 	}
 	tmp := temporary(dir, m)
-	info, err = writeFile(ctx, fs, tmp, newHeader(m, &o), img, &o, 0)
+	info, err = writeFile(ctx, fs, tmp, newHeader(m, &o), src, &o, 0)
 	if err != nil {
 		return fail(discard(fs, tmp, err))
 	}

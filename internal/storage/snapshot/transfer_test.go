@@ -76,7 +76,7 @@ func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 	}
 }
 
-func TestTransfer_SnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T) {
+func TestTransfer_WriteForSendMatchesWriteAndLeavesNoFile(t *testing.T) {
 	fs := newMem(t)
 	to := newMem(t)
 	m := withState(testMeta(3, 900), 300_000)
@@ -100,7 +100,7 @@ func TestTransfer_SnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T)
 	assertNames(t, fs)
 }
 
-func TestTransfer_WhatIsLeftOfASendIsCleanedUp(t *testing.T) {
+func TestTransfer_CleanRemovesAbandonedSend(t *testing.T) {
 	fs := newMem(t)
 	_, _, err := WriteForSend(context.Background(), fs, testDir, testMeta(1, 40), numbered(40), WriteOptions{})
 	check(t, err)
@@ -109,7 +109,7 @@ func TestTransfer_WhatIsLeftOfASendIsCleanedUp(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestTransfer_DropWhileASnapshotIsBeingSentIsNoErrorOfIts(t *testing.T) {
+func TestTransfer_DropDoesNotDisturbSend(t *testing.T) {
 	fs := newMem(t)
 	f, written, err := WriteForSend(context.Background(), fs, testDir, testMeta(1, 40), numbered(40), WriteOptions{})
 	size := written.Bytes
@@ -122,7 +122,7 @@ func TestTransfer_DropWhileASnapshotIsBeingSentIsNoErrorOfIts(t *testing.T) {
 	check(t, f.Close())
 }
 
-func TestTransfer_PrunedSnapshotIsSentToItsEnd(t *testing.T) {
+func TestTransfer_PruneDoesNotDisturbSend(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 700), incompressible(700, 1000, 1))
 	want := readFile(t, fs, info.Path)
@@ -140,7 +140,7 @@ func TestTransfer_PrunedSnapshotIsSentToItsEnd(t *testing.T) {
 	}
 }
 
-func TestTransfer_WhatCannotBeSentIsSaidBeforeItIs(t *testing.T) {
+func TestTransfer_OpenForSendRejectsCorruptOrMissingFile(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, withState(testMeta(1, 40), 100), numbered(40))
 	for _, at := range []int64{20, headerBytes + blockHeaderBytes + 7, info.Bytes - 10} {
@@ -158,7 +158,7 @@ func TestTransfer_WhatCannotBeSentIsSaidBeforeItIs(t *testing.T) {
 
 // For every byte offset, this test flips a bit there and separately truncates the stream there.
 // Receive must fail each time and leave no files behind.
-func TestTransfer_DamageOnTheWayIsRefusedAndLeavesNothing(t *testing.T) {
+func TestTransfer_CorruptionInTransitIsRejected(t *testing.T) {
 	for name, file := range wholeFiles(t) {
 		fs := newMem(t)
 		for i := range file {
@@ -194,7 +194,7 @@ func TestTransfer_NothingBeyondTheAnnouncedSizeIsRead(t *testing.T) {
 	}
 }
 
-func TestTransfer_WhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) {
+func TestTransfer_BadHeaderIsRejectedBeforeWriting(t *testing.T) {
 	file := wholeFiles(t)["state and entries"]
 	newer := bytes.Clone(file)
 	newer[8]++
@@ -242,7 +242,7 @@ func TestTransfer_WhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) 
 	}
 }
 
-func TestTransfer_ReceivedSnapshotIsPublishedOnlyWithConsent(t *testing.T) {
+func TestTransfer_BeforePublishErrorPreventsPublishing(t *testing.T) {
 	fs := newMem(t)
 	sent := withState(testMeta(1, 40), 200)
 	file := wholeFiles(t)["state and entries"]
@@ -268,7 +268,7 @@ func TestTransfer_ReceivedSnapshotIsPublishedOnlyWithConsent(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestTransfer_TwoReceptionsOfOneSnapshotDoNotMeet(t *testing.T) {
+func TestTransfer_ConcurrentReceivesDoNotConflict(t *testing.T) {
 	fs := newMem(t)
 	file := readFile(t, fs, write(t, fs, withState(testMeta(1, 700), 10), incompressible(700, 1000, 1)).Path)
 	old := write(t, fs, testMeta(1, 650), numbered(650))
@@ -368,7 +368,7 @@ func TestTransfer_FailingDiskReceivesNothing(t *testing.T) {
 	}
 }
 
-func TestTransfer_FullDiskGivesWhatWasReceivedBack(t *testing.T) {
+func TestTransfer_FailedReceiveOnFullDiskFreesItsSpace(t *testing.T) {
 	source := newMem(t)
 	disk := newMem(t)
 	file := readFile(t, source, write(t, source, testMeta(1, 400), incompressible(400, 1000, 3)).Path)
@@ -384,7 +384,7 @@ func TestTransfer_FullDiskGivesWhatWasReceivedBack(t *testing.T) {
 	check(t, err)
 }
 
-func TestTransfer_ReceivingEndsWithTheContext(t *testing.T) {
+func TestTransfer_ReceiveStopsWhenCanceled(t *testing.T) {
 	fs := newMem(t)
 	file := readFile(t, fs, write(t, fs, testMeta(1, 900), incompressible(900, 1000, 3)).Path)
 	check(t, fs.Remove(pathOf(1, 900)))
@@ -408,7 +408,7 @@ func TestTransfer_ReceivingEndsWithTheContext(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestTransfer_ReceivingHoldsLittleOfALargeSnapshot(t *testing.T) {
+func TestTransfer_ReceiveUsesBoundedMemory(t *testing.T) {
 	from := t.TempDir()
 	to := t.TempDir()
 	info, err := Write(context.Background(), vfs.OS(), from, benchMeta(1), newSlab(400_000, true), WriteOptions{})
@@ -432,7 +432,7 @@ func unfinished(name string) bool {
 	return ok
 }
 
-func TestTransfer_UnfinishedNamesAreRecognisedExactly(t *testing.T) {
+func TestTransfer_TemporaryNamesAreParsedStrictly(t *testing.T) {
 	tag := [8]byte{1, 2, 3, 4, 5, 6, 7, 0xFE}
 	for name, want := range map[string]bool{
 		receivedName(0, 7, tag):                true,

@@ -72,10 +72,10 @@ type WriteOptions struct {
 //
 // A nil src means that there are no entries. Write does not close src, and m.State must not be
 // modified during the call.
-func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions) (Info, error) {
+func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, src Source, o WriteOptions) (Info, error) {
 	path := filepath.Join(dir, FileName(m.Group, m.Index))
 	tmp := path + tmpSuffix
-	info, err := writeFile(ctx, fs, tmp, newHeader(m, &o), img, &o, syncEveryBytes)
+	info, err := writeFile(ctx, fs, tmp, newHeader(m, &o), src, &o, syncEveryBytes)
 	if err == nil && o.BeforePublish != nil {
 		err = o.BeforePublish(ctx)
 	}
@@ -118,7 +118,7 @@ func writeFile(
 	fs vfs.FS,
 	tmp string,
 	h header,
-	img Source,
+	src Source,
 	o *WriteOptions,
 	syncEvery int64,
 ) (Info, error) {
@@ -129,7 +129,7 @@ func writeFile(
 	if err != nil {
 		return Info{}, err
 	}
-	info, err := encode(ctx, f, h, img, o, syncEvery)
+	info, err := encode(ctx, f, h, src, o, syncEvery)
 	return info, cmp.Or(err, f.Close())
 }
 
@@ -146,18 +146,18 @@ func (unsynced) Sync() error { return nil }
 
 // Encode writes to out the same bytes that Write would store in a file. m.State is expected to be
 // empty, and Path is not set in the result.
-func Encode(ctx context.Context, out io.Writer, m Meta, img Source) (Info, error) {
+func Encode(ctx context.Context, out io.Writer, m Meta, src Source) (Info, error) {
 	var o WriteOptions
-	return encode(ctx, unsynced{out}, newHeader(m, &o), img, &o, 0)
+	return encode(ctx, unsynced{out}, newHeader(m, &o), src, &o, 0)
 }
 
-func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions, syncEvery int64) (Info, error) {
+func encode(ctx context.Context, f output, h header, src Source, o *WriteOptions, syncEvery int64) (Info, error) {
 	w, err := newFileWriter(ctx, f, h, o, syncEvery)
 	if err == nil {
 		err = w.addState(h.State)
 	}
-	if err == nil && img != nil {
-		err = w.addAll(img)
+	if err == nil && src != nil {
+		err = w.addAll(src)
 	}
 	if err == nil {
 		err = w.finish()
@@ -179,9 +179,9 @@ func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions
 
 // addAll writes all the entries from src. It throttles itself with the duty cycle, unless the old
 // values that the view retains make it more important to finish quickly.
-func (w *fileWriter) addAll(img Source) error {
+func (w *fileWriter) addAll(src Source) error {
 	scratch := make([]store.Entry, nextEntries)
-	view, isView := img.(cancellable)
+	view, isView := src.(cancellable)
 	if isView && w.memory != nil {
 		view.AllowCancel()
 	}
@@ -194,11 +194,11 @@ func (w *fileWriter) addAll(img Source) error {
 			return ErrNoMemory
 		}
 		if hurry := level >= footprint.Low || (isView && view.Spills()); !hurry {
-			if err := w.duty.Rest(w.ctx); err != nil {
+			if err := w.duty.Throttle(w.ctx); err != nil {
 				return err
 			}
 		}
-		batch := img.Next(scratch)
+		batch := src.Next(scratch)
 		if isView && view.Cancelled() {
 			return ErrNoMemory
 		}

@@ -12,8 +12,8 @@ import (
 // the Go heap so that the race detector can monitor its memory.
 func TestViews_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 	smallNodes(t)
-	leafMost = 256
-	innerMost = 16
+	maxLeafSize = 256
+	maxChildren = 16
 	const fields, turns = 1000, 15
 	tab := New(Options{source: heapSource{}})
 	defer tab.Close()

@@ -95,7 +95,7 @@ func (b Blob) Write(at int, part []byte) {
 		return
 	}
 	for _, o := range b.sharers {
-		o.keep(at, at+len(part))
+		o.preserve(at, at+len(part))
 	}
 	copy(b.bytes[at:], part)
 }

@@ -32,7 +32,7 @@ func (m *Memory) LimitedByBudget() bool { return m.Limit() != m.setting.Load() }
 // It treats open views as if they were closed, because evicting keys would only move them into the
 // views. The result is never below footprint.Budget.MinData, no matter what else is using memory.
 func (m *Memory) affordableLimit() int64 {
-	affordable := max(m.Used(), m.Data()) + m.budget.Room() - m.budget.Headroom()/8
+	affordable := max(m.Used(), m.Data()) + m.budget.Available() - m.budget.Headroom()/8
 	return min(max(affordable, m.budget.MinData()), m.HighestLimit())
 }
 
@@ -83,7 +83,7 @@ func (m *Memory) addSaved(n int64) {
 // cannot spill to disk.
 func (m *Memory) viewsShouldSpill() bool {
 	headroom := m.budget.Headroom()
-	return m.budget.Room() < headroom && m.saved.Load() > headroom/10
+	return m.budget.Available() < headroom && m.saved.Load() > headroom/10
 }
 
 // viewsLag reports whether writes should wait for the readers of views to catch up, even though the
@@ -91,7 +91,7 @@ func (m *Memory) viewsShouldSpill() bool {
 // range for the views, so in-flight writes can use many times their own size.
 func (m *Memory) viewsLag() bool {
 	saved := m.saved.Load()
-	return saved > 0 && saved > m.budget.Headroom()/4 && m.budget.Room() < m.budget.Headroom()/2
+	return saved > 0 && saved > m.budget.Headroom()/4 && m.budget.Available() < m.budget.Headroom()/2
 }
 
 // free returns the amount of table memory that is resident but unused.

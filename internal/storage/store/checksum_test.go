@@ -134,7 +134,7 @@ func checksumOf(table *Table) uint64 {
 // The checksum must depend only on the data that clients can see. This test builds the same data
 // with different stripes, swapped databases, a different write order and additional expired keys
 // and fields, and then also loads it from a view.
-func TestChecksum_IsEqualForEqualDataWithAnotherHistory(t *testing.T) {
+func TestChecksum_DoesNotDependOnWriteHistory(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		keys := drawKeys(t)
 		want := checksumOf(tableWith(keys))
@@ -268,7 +268,7 @@ func TestChecksum_IsPartOfTheClusterVersion(t *testing.T) {
 	}
 }
 
-func TestChecksum_PausesWithinLargeValuesAndHoldsNoLock(t *testing.T) {
+func TestChecksum_PausesWithinLargeValuesWithoutLocks(t *testing.T) {
 	const size = 20 * partBytes
 	for _, kind := range []uint8{KindString, KindList} {
 		k := logicalKey{name: "large", meta: Meta{Kind: kind}, elements: []logicalElement{{value: string(make([]byte, size))}}}
@@ -303,7 +303,7 @@ func TestChecksum_PausesWithinLargeValuesAndHoldsNoLock(t *testing.T) {
 
 // A checksum computation is abandoned when NearPressure returns true. That must happen before its
 // view grows large enough to block writes.
-func TestNearPressure_ComesBeforeAViewMakesWritesWait(t *testing.T) {
+func TestNearPressure_WarnsBeforeAViewBlocksWrites(t *testing.T) {
 	const limit = 32 << 20
 	mem := NewMemory(limit)
 	table := New(Options{Memory: mem})

@@ -65,7 +65,7 @@ func (c *Collection) Len() int {
 // encodeElement encodes an element into c.elem and returns it. It copies key and value, so they may
 // point into the collection. order is the encoded score for a sorted set member, or the expiry time
 // for a hash field.
-func (c *Collection) write(key, value []byte, order uint64) []byte {
+func (c *Collection) encodeElement(key, value []byte, order uint64) []byte {
 	const longestHead = expiringHead + 5 // an expiry time plus the key length
 	b := c.elem[:0]
 	if size := longestHead + len(key) + len(value); size > max(cap(b), keptBuffer) {
@@ -89,7 +89,7 @@ func (c *Collection) write(key, value []byte, order uint64) []byte {
 }
 
 // decodeElement decodes a stored element of a collection of the given kind.
-func read(kind uint8, e []byte) (r Element) {
+func decodeElement(kind uint8, e []byte) (r Element) {
 	switch kind {
 	case KindSet:
 		r.Key = e
@@ -118,7 +118,7 @@ func (c *Collection) Get(key []byte) (e Element, ok bool) {
 		if !ok {
 			return Element{}, false
 		}
-		return read(o.kind, o.packed.elem(i)), true
+		return decodeElement(o.kind, o.packed.elem(i)), true
 	case o.kind == KindSorted:
 		score, ok := o.scoreOf(key)
 		if !ok {
@@ -130,7 +130,7 @@ func (c *Collection) Get(key []byte) (e Element, ok bool) {
 	if !o.main.find(&x, &o.p, false) {
 		return Element{}, false
 	}
-	return read(o.kind, o.plain(o.main.elem(&o.p))), true
+	return decodeElement(o.kind, o.plain(o.main.elem(&o.p))), true
 }
 
 // SetReader speeds up repeated lookups in a set, which must not be modified while the reader is in
@@ -167,7 +167,7 @@ func (c *Collection) findPacked(key []byte) (i int, ok bool) {
 // existing member does not count as a modification.
 func (c *Collection) Set(key, value []byte) (created bool) {
 	o, key := c.resolve(key)
-	return o.add(key, o.write(key, value, 0))
+	return o.add(key, o.encodeElement(key, value, 0))
 }
 
 // add inserts the encoded element e, or replaces the element that has the same key. It converts a
@@ -196,7 +196,7 @@ func (c *Collection) add(key, e []byte) (created bool) {
 	if ok && c.kind == KindSet {
 		return false
 	}
-	c.take()
+	c.takeTrees()
 	if ok {
 		if c.members.root != 0 {
 			c.removeTime(key, expiryOf(c.main.elem(&c.p)))
@@ -228,7 +228,7 @@ func (c *Collection) Delete(key []byte) bool {
 	if !o.main.find(&x, &o.p, false) {
 		return false
 	}
-	o.take()
+	o.takeTrees()
 	if o.members.root != 0 {
 		o.removeTime(key, expiryOf(o.main.elem(&o.p)))
 	}
@@ -239,7 +239,7 @@ func (c *Collection) Delete(key []byte) bool {
 
 // Insert inserts value into a list, before the element at index i.
 func (c *Collection) Insert(i int, value []byte) {
-	e := c.write(nil, value, 0)
+	e := c.encodeElement(nil, value, 0)
 	if !c.large {
 		if c.fitsPacked(i, i, e) {
 			c.splice(i, i, e)
@@ -247,14 +247,14 @@ func (c *Collection) Insert(i int, value []byte) {
 		}
 		c.grow()
 	}
-	c.take()
+	c.takeTrees()
 	c.main.seek(i, &c.p)
 	c.main.insert(&c.p, c.stored(e), 0)
 }
 
 // Replace replaces the list element at index i.
 func (c *Collection) Replace(i int, value []byte) {
-	e := c.write(nil, value, 0)
+	e := c.encodeElement(nil, value, 0)
 	if !c.large {
 		if c.overwritePacked(i, e) {
 			return
@@ -265,7 +265,7 @@ func (c *Collection) Replace(i int, value []byte) {
 		}
 		c.grow()
 	}
-	c.take()
+	c.takeTrees()
 	c.main.seek(i, &c.p)
 	c.uncount()
 	c.main.replace(&c.p, c.stored(e), 0)
@@ -288,7 +288,7 @@ func (c *Collection) Cut(from, to int) {
 	for i := from; i < to && c.saved != 0; i++ {
 		c.saved -= int64(c.savedBy(c.storedAt(i, &c.walk)))
 	}
-	c.take()
+	c.takeTrees()
 	if c.kind == KindSorted {
 		c.cutMembers(from, to)
 	}

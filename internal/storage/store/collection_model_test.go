@@ -14,13 +14,13 @@ import (
 // smallNodes lowers the node size limits for the duration of a test, so that a few elements produce
 // deep trees.
 func smallNodes(t testing.TB) {
-	a := leafMost
-	b := innerMost
-	c := packedMost
-	t.Cleanup(func() { leafMost, innerMost, packedMost = a, b, c })
-	leafMost = 160
-	innerMost = 8
-	packedMost = 100
+	a := maxLeafSize
+	b := maxChildren
+	c := maxPackedSize
+	t.Cleanup(func() { maxLeafSize, maxChildren, maxPackedSize = a, b, c })
+	maxLeafSize = 160
+	maxChildren = 8
+	maxPackedSize = 100
 }
 
 // TestCollections_BehaveLikeSlices applies random operations to collections of each kind and to a

@@ -36,8 +36,8 @@ const (
 
 // These constants limit the work done in one step, because each step holds a lock.
 const (
-	mergeLooks = 64  // segments examined
-	moveMost   = 256 // entries moved
+	maxMergeChecks = 64  // segments examined
+	maxMoves       = 256 // entries moved
 )
 
 // step performs the next unit of work and reports whether more remains. When the pass is complete,
@@ -77,7 +77,7 @@ func (c *compaction) mergeSegments(s *Stripe, end uint64) {
 	if !s.shard.shrunk || len(s.views) > 0 {
 		c.cell = end
 	}
-	for looks := 0; looks < mergeLooks && c.cell < end; looks++ {
+	for checks := 0; checks < maxMergeChecks && c.cell < end; checks++ {
 		s.shard.merge(c.cell)
 		_, at, _ := s.shard.segmentAt(c.cell)
 		c.cell = at.end()
@@ -93,7 +93,7 @@ func (c *compaction) moveEntries(s *Stripe, end uint64) {
 		c.chunk = 0
 		return
 	}
-	if d.fragmented() && d.evacuateChunk(c.chunk, moveMost) >= moveMost {
+	if d.fragmented() && d.evacuateChunk(c.chunk, maxMoves) >= maxMoves {
 		return
 	}
 	s.table.trimmed.Add(d.trim(c.chunk))

@@ -68,7 +68,7 @@ func wantCompact(t *testing.T, table *Table) {
 	}
 }
 
-func TestCompactStep_ReturnsTheMemoryOfEveryKindAndThenRests(t *testing.T) {
+func TestCompactStep_ReclaimsEveryKindAndBecomesIdle(t *testing.T) {
 	for kind := range uint8(Kinds) {
 		t.Run(fmt.Sprint("kind ", kind), func(t *testing.T) {
 			table, _ := newTable(t, Options{})
@@ -84,7 +84,7 @@ func TestCompactStep_ReturnsTheMemoryOfEveryKindAndThenRests(t *testing.T) {
 	}
 }
 
-func TestCompactStep_ReturnsWhatWasDeletedDuringAPass(t *testing.T) {
+func TestCompactStep_ReclaimsKeysDeletedDuringAPass(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillWithKind(table, KindString)
 	putList(table, "list", 2000)
@@ -115,7 +115,7 @@ func TestCompactStep_MovesTreesThatASplitHasLeftInTheParent(t *testing.T) {
 	wantCompact(t, parent)
 }
 
-func TestCompactStep_RestsWhenSharedNodesCannotMove(t *testing.T) {
+func TestCompactStep_BecomesIdleWhenSharedNodesCannotMove(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillWithKind(table, KindHash)
 	deleteFourFifths(table)

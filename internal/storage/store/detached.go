@@ -81,7 +81,7 @@ func (v *DetachedValue) MaxBytes() int64 {
 func (v *DetachedValue) Close() {
 	v.table.Close()
 	if nodes := v.table.loadNodes; nodes != nil {
-		nodes.takeBack()
+		nodes.endLoan()
 	}
 }
 

@@ -62,7 +62,7 @@ var errCollection = errors.New("store: corrupt collection encoding")
 // AppendTo. If Load returns an error, the collection may contain some of the new elements.
 func (c *Collection) Load(b []byte) error {
 	if c.large {
-		c.take()
+		c.takeTrees()
 		c.drop()
 		c.setNodes(c.stripe.shard.nodes)
 	}

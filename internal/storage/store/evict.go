@@ -66,7 +66,7 @@ func (s *shard) forgetUse(b block) {
 // locally and reports them to Memory in batches.
 func (s *shard) countUses(n int64) {
 	s.uses += n
-	if lot := s.mem.useLot.Load(); s.uses <= lot && s.uses >= -lot {
+	if lot := s.mem.useBatch.Load(); s.uses <= lot && s.uses >= -lot {
 		return
 	}
 	if s.mem.uses.Add(-s.uses) <= 0 {
@@ -131,7 +131,7 @@ func (m *Memory) NextGeneration(tables []*Table) {
 		stripes += len(t.stripes)
 	}
 	size := max(entries/8, 4)
-	m.useLot.Store(int64(size / stripes / 8))
+	m.useBatch.Store(int64(size / stripes / 8))
 	m.size.Store(int64(size))
 	m.uses.Store(int64(size))
 	now := m.generation.Add(1)

@@ -149,7 +149,7 @@ func TestEviction_KeepsTheKeysInUse(t *testing.T) {
 	}
 }
 
-func TestSample_ConsecutiveWindowsHaveEachEntryOnce(t *testing.T) {
+func TestSample_ConsecutiveWindowsVisitEachEntryOnce(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
 	const entries = 20_000
@@ -171,7 +171,7 @@ func TestSample_ConsecutiveWindowsHaveEachEntryOnce(t *testing.T) {
 
 // Generation numbers wrap around, but an unused entry must never appear to get younger. Its age
 // must rise to MaxAge and stay there.
-func TestAge_NeverFallsWithoutAUse(t *testing.T) {
+func TestAge_NeverDecreasesWithoutAUse(t *testing.T) {
 	mem := NewMemory(0)
 	mem.CountUses(true, 0)
 	tab := New(Options{Memory: mem})

@@ -30,7 +30,7 @@ func (c *Collection) SetExpiry(field []byte, at int64) bool {
 	e, ok := c.Get(field)
 	if ok && e.ExpireAt != at {
 		c.noteFieldExpiry(at)
-		c.add(field, c.write(field, e.Value, uint64(at)))
+		c.add(field, c.encodeElement(field, e.Value, uint64(at)))
 	}
 	return ok
 }
@@ -71,7 +71,7 @@ func (c *Collection) Expired(now int64) (n int) {
 // RemoveExpired removes the hash fields that have expired as of now, and reports whether it removed
 // all of them. It removes at most limit fields from a large hash. It calls removing with the name
 // of each field, which is valid only during that call.
-func (c *Collection) RemoveExpired(now int64, most int, removing func(field []byte)) (all bool) {
+func (c *Collection) RemoveExpired(now int64, limit int, removing func(field []byte)) (all bool) {
 	if !c.mayExpire() {
 		return true
 	}
@@ -84,13 +84,13 @@ func (c *Collection) RemoveExpired(now int64, most int, removing func(field []by
 		}
 		return true
 	}
-	for ; c.members.root != 0; most-- {
+	for ; c.members.root != 0; limit-- {
 		c.members.seek(0, &c.q)
 		e := c.members.elem(&c.q)
 		if int64(binary.BigEndian.Uint64(e)) > now {
 			return true
 		}
-		if most == 0 {
+		if limit == 0 {
 			return false
 		}
 		removing(e[8:])

@@ -155,7 +155,7 @@ func (s *Stripe) noteFieldExpiry(h uint64, key []byte, at int64) {
 		return
 	}
 	d := s.shard
-	h, _ = d.own(h, key)
+	h, _ = d.storedKey(h, key)
 	g, _, _ := d.segmentAt(cellOf(h))
 	g.header().fieldsDue = earlier(g.header().fieldsDue, at)
 	d.fieldsDue = earlier(d.fieldsDue, at)

@@ -46,14 +46,14 @@ func (s *shard) useFar(nodes *nodeHeap) uint16 {
 
 // releaseFar undoes useFar for one entry. It releases the far heap once no entry in the shard uses
 // it.
-func (s *shard) leaveFar(far uint16) {
+func (s *shard) releaseFar(far uint16) {
 	if far == 0 {
 		return
 	}
 	f := &s.far[far-1]
 	f.uses--
 	if f.uses == 0 {
-		f.nodes.takeBack()
+		f.nodes.endLoan()
 		*f = farHeap{}
 	}
 }
@@ -88,7 +88,7 @@ func (t *Table) emptyRetired() bool {
 		}
 		if r.empty(&budget) {
 			t.queueForUnmap(&r.heap)
-			r.nodes.leave()
+			r.nodes.removeUser()
 		} else {
 			t.retire(r)
 		}

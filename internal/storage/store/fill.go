@@ -36,9 +36,9 @@ func (c *Collection) Fill(n int, at func(i int) Element) {
 // encode returns the stored encoding of an element. The result is valid until the next call.
 func (c *Collection) encode(e Element) []byte {
 	if c.kind == KindSorted {
-		return c.write(e.Key, nil, scoreBits(e.Score))
+		return c.encodeElement(e.Key, nil, scoreBits(e.Score))
 	}
-	return c.write(e.Key, e.Value, uint64(e.ExpireAt))
+	return c.encodeElement(e.Key, e.Value, uint64(e.ExpireAt))
 }
 
 // Add adds an element, or replaces the element with the same key. For a stream, use Set.
@@ -145,7 +145,7 @@ func (f *keyFilter) add(key []byte) (maybeSeen bool) {
 func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
 	mainOrder, distinct := sortElements(c.main.order, n, at)
 	// Only a sorted set indexes its members in a second tree.
-	var memberOrder []placed
+	var memberOrder []sortItem
 	if c.kind == KindSorted && distinct {
 		memberOrder, distinct = sortElements(byName, n, at)
 	}
@@ -153,7 +153,7 @@ func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
 		return false
 	}
 	c.grow()
-	c.take()
+	c.takeTrees()
 
 	main := filler{tree: &c.main}
 	for _, p := range mainOrder {

@@ -9,15 +9,15 @@ import (
 
 // sortItem represents one of the elements that Fill is sorting. It pairs the element's index with
 // its sort number (see order.targetOf).
-type placed struct {
+type sortItem struct {
 	key uint64
 	i   int
 }
 
 // sortElements sorts n elements into order o. If two of them are equal in that order, it returns
 // nil and false.
-func sortElements(o order, n int, at func(i int) Element) (places []placed, distinct bool) {
-	places = make([]placed, n)
+func sortElements(o order, n int, at func(i int) Element) (places []sortItem, distinct bool) {
+	places = make([]sortItem, n)
 	for i := range places {
 		places[i].i = i
 	}
@@ -28,13 +28,13 @@ func sortElements(o order, n int, at func(i int) Element) (places []placed, dist
 		e := at(i)
 		places[i].key = o.targetOf(e.Key, scoreBits(e.Score)).key
 	}
-	compare := func(a, b placed) int {
+	compare := func(a, b sortItem) int {
 		if a.key != b.key {
 			return cmp.Compare(a.key, b.key)
 		}
 		return bytes.Compare(at(a.i).Key, at(b.i).Key)
 	}
-	places = sortPlaces(places, compare)
+	places = bucketSort(places, compare)
 	for i := 1; i < n; i++ {
 		if places[i-1].key == places[i].key && compare(places[i-1], places[i]) == 0 {
 			return nil, false
@@ -46,7 +46,7 @@ func sortElements(o order, n int, at func(i int) Element) (places []placed, dist
 // bucketSort returns the items sorted by compare, which must use sortItem.key as its primary
 // criterion. The keys are usually hashes and therefore uniformly distributed, so most buckets
 // receive at most one item and few comparisons are needed.
-func sortPlaces(places []placed, compare func(a, b placed) int) []placed {
+func bucketSort(places []sortItem, compare func(a, b sortItem) int) []sortItem {
 	if slices.IsSortedFunc(places, compare) {
 		return places
 	}
@@ -56,8 +56,8 @@ func sortPlaces(places []placed, compare func(a, b placed) int) []placed {
 		least = min(least, p.key)
 		most = max(most, p.key)
 	}
-	const mostBucketBits = 20
-	shift := max(bits.Len64(most-least)-min(bits.Len(uint(len(places))), mostBucketBits), 0)
+	const maxBucketBits = 20
+	shift := max(bits.Len64(most-least)-min(bits.Len(uint(len(places))), maxBucketBits), 0)
 	next := make([]int, (most-least)>>shift+2) // output index of each bucket's next item
 	for _, p := range places {
 		next[(p.key-least)>>shift+1]++
@@ -65,7 +65,7 @@ func sortPlaces(places []placed, compare func(a, b placed) int) []placed {
 	for i := 1; i < len(next); i++ {
 		next[i] += next[i-1]
 	}
-	sorted := make([]placed, len(places))
+	sorted := make([]sortItem, len(places))
 	for _, p := range places {
 		at := &next[(p.key-least)>>shift]
 		sorted[*at] = p

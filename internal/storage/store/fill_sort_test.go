@@ -11,15 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestSortPlaces_IsASort(t *testing.T) {
-	compare := func(a, b placed) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(b.i, a.i)) }
+func TestBucketSort_MatchesStandardSort(t *testing.T) {
+	compare := func(a, b sortItem) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(b.i, a.i)) }
 	property.Check(t, func(t *rapid.T) {
-		var places []placed
+		var places []sortItem
 		for i, key := range rapid.SliceOf(rapid.OneOf(rapid.Uint64(), rapid.Uint64Max(3), rapid.Just[uint64](math.MaxUint64))).Draw(t, "keys") {
-			places = append(places, placed{key, i})
+			places = append(places, sortItem{key, i})
 		}
 		want := slices.SortedFunc(slices.Values(places), compare)
-		if got := sortPlaces(places, compare); !slices.Equal(got, want) {
+		if got := bucketSort(places, compare); !slices.Equal(got, want) {
 			t.Fatalf("bucketSort = %v, want %v", got, want)
 		}
 	})

@@ -80,7 +80,7 @@ func (c *Collection) appendPart(b []byte) error {
 		c.main.seek(int(c.main.count), &end)
 		var previous []byte
 		if end.pos > 0 && o != byPlace {
-			previous = c.main.beside(&end, -1)
+			previous = c.main.neighbor(&end, -1)
 			if o.compare(previous, &x) >= 0 {
 				return errPart
 			}
@@ -108,7 +108,7 @@ func EachInPart(kind uint8, parts []byte, yield func(e Element, side bool) bool)
 			return false, errPart
 		}
 		side := kind == KindStream && byKey.keyOf(e)[0] == sideKey
-		if !yield(read(kind, e), side) {
+		if !yield(decodeElement(kind, e), side) {
 			return false, nil
 		}
 	}

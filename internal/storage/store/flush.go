@@ -75,7 +75,7 @@ func (t *Table) ClearDatabaseLocked(db int) {
 
 // flush hides the shard's entries in database db and subtracts them from the counters.
 func (s *shard) flush(db int) {
-	prefix := s.layout.liesAt(db)
+	prefix := s.layout.prefixFor(db)
 	own := &s.tallies[prefix]
 	if own.Entries == 0 {
 		return
@@ -140,7 +140,7 @@ func (s *Stripe) purge(g segment, at segmentPosition) {
 // entries do not cause the table to grow.
 func (s *Stripe) purgeForInsert(h uint64, key []byte) {
 	d := s.shard
-	if g, at, ok := d.segmentAt(cellOf(h)); ok && (d.flushes.hides(g, key) || d.due(g, at)) {
+	if g, at, ok := d.segmentAt(cellOf(h)); ok && (d.flushes.hides(g, key) || d.shouldSplit(g, at)) {
 		s.purge(g, at)
 	}
 }

@@ -46,7 +46,7 @@ func TestClearDatabase_LowersDataImmediatelyAndFreesMemoryLater(t *testing.T) {
 	}
 }
 
-func TestClearDatabase_RepeatedFlushesNeedBoundedMemoryWithoutSweep(t *testing.T) {
+func TestClearDatabase_RepeatedFlushesUseBoundedMemoryWithoutSweep(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillDatabase(table, 0, 0, 5000)
 	before := table.Bytes()

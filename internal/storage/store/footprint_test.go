@@ -141,7 +141,7 @@ const compactionSlack = 4 * pageSize
 
 // This test interleaves random deletions, views and compaction steps, and checks after every step
 // that compaction has not increased resident memory by more than compactionSlack.
-func TestCompaction_HardlyRaisesResidentMemory(t *testing.T) {
+func TestCompaction_BarelyIncreasesResidentMemory(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	for round := range suite.Size(28, 700) {
 		d := randomDataset(rng, allKinds[round%len(allKinds)], 2<<20)

@@ -13,7 +13,7 @@ import (
 
 // This test pauses the goroutine that advances the clock at random points, including while the
 // clock wraps around. Since must never report more time than has really elapsed.
-func TestAccessTime_NeverOverstatesWhateverPausesItsGoroutine(t *testing.T) {
+func TestAccessTime_NeverOverestimatesDespitePauses(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		m := NewMemory(0)
 		m.accessTime.Store(math.MaxUint32 - 10)
@@ -41,7 +41,7 @@ func TestAccessTime_NeverOverstatesWhateverPausesItsGoroutine(t *testing.T) {
 
 // Idle keys must keep their idle time while the keys around them are accessed and deleted, and
 // while the table grows and is compacted.
-func TestIdleTime_SurvivesGrowthAndCompactionBesideBusyKeys(t *testing.T) {
+func TestIdleTime_SurvivesGrowthAndCompaction(t *testing.T) {
 	const keys, idleEvery = 20_000, 100
 	table := New(Options{})
 	defer table.Close()

@@ -9,7 +9,7 @@ import (
 
 // This test mixes short and long elements in full-size list leaves. The model test does not cover
 // that case, because its leaves are too small to hold a long element together with others.
-func TestList_ShortAndLongElementsShareTheLeavesOfAList(t *testing.T) {
+func TestList_ShortAndLongElementsShareLeaves(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	x := newBenchCollection(KindList)
 	defer x.table.Close()

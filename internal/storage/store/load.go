@@ -16,7 +16,7 @@ func (t *Table) Load(e *Entry) error {
 }
 
 // LoadBatchSize is the number of entries per call at which LoadAll is fastest.
-const LoadAtOnce = 2048
+const LoadBatchSize = 2048
 
 // LoadAll is like Load for several entries. If it returns an error, any subset of them may have
 // been stored.
@@ -27,7 +27,7 @@ const LoadAtOnce = 2048
 // be no faster than one.
 func (t *Table) LoadAll(entries []Entry) error {
 	var lists stripeLists
-	for some := range slices.Chunk(entries, LoadAtOnce) {
+	for some := range slices.Chunk(entries, LoadBatchSize) {
 		for waiting := lists.fill(t, some); waiting != 0; {
 			i := t.lockAny(waiting)
 			err := t.stripes[i].loadList(&lists, lists.first[i], some)
@@ -45,8 +45,8 @@ func (t *Table) LoadAll(entries []Entry) error {
 // The links are indexes into that slice.
 type stripeLists struct {
 	first  [64]int16 // by stripe
-	next   [LoadAtOnce]int16
-	hashes [LoadAtOnce]uint64
+	next   [LoadBatchSize]int16
+	hashes [LoadBatchSize]uint64
 }
 
 const endOfList = -1
@@ -84,7 +84,7 @@ func (t *Table) lockAny(mask uint64) int {
 func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
 	ahead := first
 	for i, fetched := first, 0; i != endOfList; i = l.next[i] {
-		for ; ahead != endOfList && fetched < prefetchAtOnce; ahead = l.next[ahead] {
+		for ; ahead != endOfList && fetched < prefetchBatch; ahead = l.next[ahead] {
 			s.shard.prefetchForInsert(l.hashes[ahead])
 			fetched++
 		}
@@ -122,7 +122,7 @@ func (s *Stripe) Load(h uint64, e *Entry) error {
 		c.setNodes(cmp.Or(s.table.loadNodes, s.shard.nodes))
 		c.grow()
 	}
-	c.take()
+	c.takeTrees()
 	err := c.appendPart(e.Value)
 	c.store(m)
 	return err

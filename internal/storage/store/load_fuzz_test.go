@@ -62,7 +62,7 @@ func FuzzLoad(f *testing.F) {
 
 func useCollection(t *testing.T, c *Collection) {
 	if c.kind == KindSorted {
-		c.SetScore(make([]byte, packedMost), 0) // forces the set into tree form
+		c.SetScore(make([]byte, maxPackedSize), 0) // forces the set into tree form
 		checkMembers(t, c)
 	}
 	for _, e := range all(c) {

@@ -54,7 +54,7 @@ func TestData_EqualsTheMemoryNeededAfterARestart(t *testing.T) {
 	}
 }
 
-func TestUnderPressure_WhileViewsOrDeletedTreesTakeTooMuch(t *testing.T) {
+func TestUnderPressure_WhileViewsOrDeletedTreesUseTooMuch(t *testing.T) {
 	mem := NewMemory(12 << 20)
 	tab := New(Options{Memory: mem})
 	defer tab.Close()
@@ -102,7 +102,7 @@ func TestMaintain_KeepsFragmentedMemoryBelowTwiceTheLimit(t *testing.T) {
 	mustCheck(t, tab)
 }
 
-func TestResident_FollowsTheHeapsAndEndsAtZero(t *testing.T) {
+func TestResident_TracksTheHeapsAndReturnsToZero(t *testing.T) {
 	mem := NewMemory(0)
 	tab := New(Options{Memory: mem})
 	check := func(after string) {

@@ -36,7 +36,7 @@ const (
 	mirrorBytes   = 256 << 10
 	// mirrorScanBytes is the size of the largest value that Scan copies itself. Scan cannot stop in
 	// the middle of a bucket range, so it defers larger values to CopyChanged.
-	mirrorAtOnce = 16 << 10
+	mirrorScanBytes = 16 << 10
 )
 
 // Mirror starts copying the keys for which wanted returns true into the table to, which must be
@@ -74,15 +74,15 @@ func (m *Mirror) Scan() (more bool) {
 	bytes := 0
 	visit := func(e *Entry) {
 		switch {
-		case len(e.stored()) > mirrorAtOnce:
+		case len(e.stored()) > mirrorScanBytes:
 			m.tracker.note(m.from.Hash(e.Key), e.Key, block{})
 		case m.tracker.Wanted(e.Key):
 			bytes += m.put(e.Key, e)
 		}
 	}
-	const atOnce = mirrorBytes / mirrorAtOnce
-	for left := mirrorEntries; left > 0 && bytes < mirrorBytes && !m.Scanned(); left -= atOnce {
-		step := scanBudget{entries: atOnce, ranges: mirrorEntries, keyBytes: mirrorBytes}
+	const perStep = mirrorBytes / mirrorScanBytes
+	for left := mirrorEntries; left > 0 && bytes < mirrorBytes && !m.Scanned(); left -= perStep {
+		step := scanBudget{entries: perStep, ranges: mirrorEntries, keyBytes: mirrorBytes}
 		s := m.from.Stripe(m.cursor << hashRest)
 		s.Lock()
 		m.cursor = s.shard.scanSegment(&all, m.cursor, cells, &step, &e, visit)

@@ -61,7 +61,7 @@ func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
 
 // This test mirrors half of the keys while the source is written and swept. After Complete, the
 // destination must equal those keys, and must not be affected by later changes to the source.
-func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
+func TestMirror_CopiesEveryChangeMadeBeforeComplete(t *testing.T) {
 	for seed := range uint64(3) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		mem := memoryWith(seed == 1)

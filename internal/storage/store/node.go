@@ -10,10 +10,10 @@ import "unsafe"
 type node struct{ p unsafe.Pointer }
 
 const (
-	leafHead  = 12
-	leafLeast = 24 // large enough for an 8-byte load of tags
-	innerHead = 8
-	childSize = 16
+	leafHead    = 12
+	minLeafSize = 24 // large enough for an 8-byte load of tags
+	innerHead   = 8
+	childSize   = 16
 )
 
 func (n node) refs() *uint32            { return (*uint32)(n.p) }
@@ -67,7 +67,7 @@ func (n node) children() *[1 << 12]child { return (*[1 << 12]child)(n.ptr(innerH
 func (n node) child(i int) uint32        { return n.children()[i].ref }
 
 // copyChildren copies m children, starting at index j in o, to index i in n. o may be n itself.
-func (n node) take(i int, o node, j, m int) { copy(n.children()[i:i+m], o.children()[j:j+m]) }
+func (n node) copyChildren(i int, o node, j, m int) { copy(n.children()[i:i+m], o.children()[j:j+m]) }
 
 // total returns the number of elements in the subtree rooted at n.
 func (n node) total() int {

@@ -34,7 +34,7 @@ func (c *compaction) visitNodeChunk(h *nodeHeap) (more bool) {
 		return false
 	}
 	if c.phase == markNodeSpans && h.fragmented() {
-		h.leaveSparse(c.chunk)
+		h.markSparse(c.chunk)
 	}
 	h.table.trimmed.Add(h.trim(c.chunk))
 	c.chunk++
@@ -45,7 +45,7 @@ func (c *compaction) visitNodeChunk(h *nodeHeap) (more bool) {
 func (h *nodeHeap) leavingBytes() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return int64(h.leaves) * minSpanPages * pageSize
+	return int64(h.numLeaving) * minSpanPages * pageSize
 }
 
 // leavingFarBytes returns the sum of leavingBytes over the other tables' node heaps in which the
@@ -60,7 +60,7 @@ func (s *shard) leavingFarBytes() (bytes int64) {
 }
 
 // markSparse marks the sparse spans in chunk c as leaving.
-func (h *heap) leaveSparse(c uint32) {
+func (h *heap) markSparse(c uint32) {
 	m := h.chunks[c].meta
 	for i := range m.spans {
 		p := &m.spans[i]
@@ -71,7 +71,7 @@ func (h *heap) leaveSparse(c uint32) {
 		h.free[p.class] -= uint32(spanShapes[p.class].blocks - p.live)
 		p.refs = leaving
 		h.link(m.spanAt(c, i), p)
-		h.leaves++
+		h.numLeaving++
 	}
 }
 
@@ -82,7 +82,7 @@ func (h *heap) cancelLeaving(r spanRef) {
 	h.free[p.class] += uint32(spanShapes[p.class].blocks - p.live)
 	p.refs = 0
 	h.link(r, p)
-	h.leaves--
+	h.numLeaving--
 }
 
 // isLeaving reports whether a node is in a leaving span and should therefore be moved.
@@ -112,7 +112,7 @@ func (t *tree) evacuate(place int) (next int) {
 			return int(t.count)
 		}
 		if ref := p.inner[d].ref; t.nodes.isLeaving(ref) {
-			t.point(&p, d, t.move(ref))
+			t.repoint(&p, d, t.move(ref))
 		}
 	}
 	if p.depth == 0 {
@@ -161,7 +161,7 @@ func (c *compaction) moveTrees(s *Stripe, end uint64) {
 	if d.nodes.leavingBytes()+d.leavingFarBytes() == 0 {
 		c.advance(end)
 	}
-	for looks := 0; looks < skipMost && c.cell < end; looks++ {
+	for looks := 0; looks < maxSkips && c.cell < end; looks++ {
 		g, at, ok := d.segmentAt(c.cell)
 		if ok && g.header().trees != 0 {
 			c.moveTreesOf(d, g, at.end())
@@ -180,7 +180,7 @@ func (c *compaction) moveTreesOf(d *shard, g segment, end uint64) {
 			continue
 		}
 		c.advance(entry.cell)
-		cost := min(d.block(entry.ref).roots().bytes, int64(movesPerLock*leafMost))
+		cost := min(d.block(entry.ref).roots().bytes, int64(movesPerLock*maxLeafSize))
 		for more := true; more; budget -= cost {
 			if budget <= 0 {
 				return

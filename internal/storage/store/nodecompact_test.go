@@ -9,7 +9,7 @@ import (
 
 // This test deletes 90% of the elements of large collections in a scattered pattern. Sweep must
 // then release nearly all of the freed memory without losing any of the remaining elements.
-func TestSparseNodes_AreGivenBack(t *testing.T) {
+func TestSparseNodes_AreReclaimed(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
 	n := suite.Size(60_000, 300_000)

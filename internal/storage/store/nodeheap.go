@@ -165,7 +165,7 @@ func (h *nodeHeap) addStats(r *Stats) {
 
 // removeUser removes one user of the heap. After the last one, it closes the heap and queues its
 // memory to be unmapped.
-func (h *nodeHeap) leave() {
+func (h *nodeHeap) removeUser() {
 	if h.holds.Add(-1) == 0 {
 		h.table.queueForUnmap(h.close())
 		h.table.unmapIfClosed()
@@ -178,9 +178,9 @@ func (h *nodeHeap) lend() {
 	h.lent.Add(1)
 }
 
-func (h *nodeHeap) takeBack() {
+func (h *nodeHeap) endLoan() {
 	h.lent.Add(-1)
-	h.leave()
+	h.removeUser()
 }
 
 // close removes a heap that is no longer in use from the memory accounting. It returns the

@@ -27,7 +27,7 @@ func TestElementHash_IsPartOfTheFormat(t *testing.T) {
 	}
 }
 
-func TestScoreBits_HaveTheOrderOfScores(t *testing.T) {
+func TestScoreBits_PreserveOrder(t *testing.T) {
 	scores := []float64{math.Inf(-1), -math.MaxFloat64, -1.5, -1, -math.SmallestNonzeroFloat64, 0, math.SmallestNonzeroFloat64, 1, 1.5, math.MaxFloat64, math.Inf(1)}
 	var order []uint64
 	for _, f := range scores {

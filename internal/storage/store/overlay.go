@@ -146,7 +146,7 @@ func (o *overlay) page(number int) *[PageBytes]byte {
 
 // preserve copies the pages that cover the byte range [from, to) of the original. A writer calls it
 // before modifying that range.
-func (o *overlay) keep(from, to int) {
+func (o *overlay) preserve(from, to int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for at := from; at < min(to, len(o.original)); at += PageBytes - at%PageBytes {

@@ -28,7 +28,7 @@ func valueOf(rng *rand.Rand, e Entry) (value []byte) {
 
 // This test applies the same random changes to an overlay and to a full copy in a separate table,
 // while also modifying the original. The overlay and the full copy must always be equal.
-func TestOverlay_BehavesLikeAWholeCopy(t *testing.T) { onAndOff(t, compareOverlays) }
+func TestOverlay_BehavesLikeAFullCopy(t *testing.T) { onAndOff(t, compareOverlays) }
 
 func compareOverlays(t *testing.T, mem *Memory) {
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -88,7 +88,7 @@ func compareOverlays(t *testing.T, mem *Memory) {
 
 // A pinned blob must not show concurrent writes, even though those writes modify the original in
 // place instead of moving it.
-func TestOverlay_ShowsOneMomentWhileTheOriginalIsWrittenInPlace(t *testing.T) {
+func TestOverlay_IsIsolatedFromInPlaceWrites(t *testing.T) {
 	const length = 1 << 20
 	table := New(Options{Stripes: 1, source: heapSource{}})
 	defer table.Close()
@@ -146,7 +146,7 @@ func TestOverlay_NeedsPermissionToCopyALongPart(t *testing.T) {
 
 // When many readers have pinned a blob, a writer must eventually copy the blob once instead of
 // copying every modified page for each reader (see limitSharing).
-func TestOverlay_ManyReadersNeedAboutOneCopyOfWhatAWriterChanges(t *testing.T) {
+func TestOverlay_ManyReadersUseBoundedMemory(t *testing.T) {
 	const length = 1 << 20
 	for _, partBytes := range []int{1, length / 4} {
 		mem := NewMemory(0)

@@ -47,7 +47,7 @@ func (p *Pinned) Release() {
 	if p.Large() {
 		r := readRoots(p.Value)
 		r.each(p.nodes.drop)
-		p.nodes.leave()
+		p.nodes.removeUser()
 	}
 	if p.overlay != nil {
 		p.overlay.close()

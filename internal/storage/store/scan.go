@@ -110,7 +110,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 	filtered := f.Database != database.All
 	wanted := ^uint32(0) // same format as segmentHeader.databases
 	if filtered {
-		wanted = 1 << s.layout.liesAt(f.Database)
+		wanted = 1 << s.layout.prefixFor(f.Database)
 		if s.countOf(f.Database).Entries == 0 {
 			f.Skipped++
 			_, end := s.stripeRange(int(cell >> (cellBits - s.bits)))

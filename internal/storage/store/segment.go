@@ -25,7 +25,7 @@ func (s *shard) freeSegment(g segment) {
 }
 
 // install points all directory entries that cover position at to segment g.
-func (s *shard) enter(g segment, at segmentPosition) {
+func (s *shard) install(g segment, at segmentPosition) {
 	depth := at.shift - s.bits
 	first := s.index(at.start)
 	for i := range uint64(1) << (s.depth - depth) {
@@ -42,10 +42,10 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, ne
 		g, at, ok := s.segmentAt(cellOf(h))
 		if !ok {
 			g = s.newSegment()
-			s.enter(g, at)
+			s.install(g, at)
 			g.bucket(rangeOf(cellOf(h), at.shift, s.ranges)).setSavedForView(newest)
 		}
-		if !s.due(g, at) && s.placeEntry(g, at, h, ref, expireAt) {
+		if !s.shouldSplit(g, at) && s.placeEntry(g, at, h, ref, expireAt) {
 			g.header().databases |= database
 			return
 		}
@@ -63,7 +63,7 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, ne
 // The thresholds are slightly higher during Load. A loaded table has a different hash seed from the
 // original, so more of its segments could exceed their thresholds by chance, which would make it
 // larger than the original.
-func (s *shard) due(g segment, at segmentPosition) bool {
+func (s *shard) shouldSplit(g segment, at segmentPosition) bool {
 	// Fibonacci hashing (Knuth, TAOCP 6.4) spreads the thresholds evenly.
 	const goldenRatio = 0x9E3779B97F4A7C15
 	number := at.start >> (cellBits - at.shift)
@@ -190,12 +190,12 @@ const fetchAhead = 2
 // view number.
 func (s *shard) split(g segment, at segmentPosition) {
 	s.atDepth[at.shift-s.bits]--
-	s.rebuildHalves(&whole{g, at}, at)
+	s.rebuildHalves(&splitSource{g, at}, at)
 	s.freeSegment(g)
 }
 
 // splitSource is a segment that is being split, together with its position.
-type whole struct {
+type splitSource struct {
 	g  segment
 	at segmentPosition
 }
@@ -203,7 +203,7 @@ type whole struct {
 // rebuild creates the segment at position at and fills it with the matching entries from the
 // segment being split. If those entries are concentrated in a few ranges, they may not fit, in
 // which case rebuild splits the new segment recursively.
-func (s *shard) rebuild(old *whole, at segmentPosition) {
+func (s *shard) rebuild(old *splitSource, at segmentPosition) {
 	if at.shift > maxShift {
 		panic(fmt.Sprintf("store: more than %d keys share %d bits of their hash", bucketSlots, at.shift))
 	}
@@ -223,14 +223,14 @@ func (s *shard) rebuild(old *whole, at segmentPosition) {
 			from := rangeOf(at.rangeStart(i, s.ranges), old.at.shift, s.ranges)
 			g.bucket(i).setSavedForView(old.g.bucket(from).savedForView())
 		}
-		s.enter(g, at)
+		s.install(g, at)
 		return
 	}
 	s.freeSegment(g)
 	s.rebuildHalves(old, at)
 }
 
-func (s *shard) rebuildHalves(old *whole, at segmentPosition) {
+func (s *shard) rebuildHalves(old *splitSource, at segmentPosition) {
 	if at.shift-s.bits == s.depth {
 		s.double()
 	}
@@ -312,7 +312,7 @@ func (s *shard) join(g, other segment, up segmentPosition) bool {
 		s.freeSegment(other)
 		s.atDepth[depth]--
 	}
-	s.enter(g, up)
+	s.install(g, up)
 	for s.depth > 0 && s.atDepth[s.depth] == 0 {
 		s.halve()
 	}

@@ -100,7 +100,7 @@ func (p shape) next(rangeIndex int) int {
 func (s *shard) book(n int64) {
 	s.bytes += n
 	s.unreported += n
-	if s.mem.isLot(s.unreported) {
+	if s.mem.shouldReport(s.unreported) {
 		s.mem.add(s.unreported)
 		s.addData(s.unreported)
 		s.unreported = 0
@@ -112,7 +112,7 @@ func (s *shard) book(n int64) {
 func (s *shard) bookData(n int64) {
 	s.extra += n
 	s.unreportedExtra += n
-	if s.mem.isLot(s.unreportedExtra) {
+	if s.mem.shouldReport(s.unreportedExtra) {
 		s.addData(s.unreportedExtra)
 		s.unreportedExtra = 0
 	}
@@ -188,7 +188,7 @@ func (s *shard) find(h uint64, key []byte) (f found, ok bool) {
 // must be zero, instead of returning a struct, because copying a struct whose fields were just
 // written stalls the CPU.
 func (s *shard) locate(h uint64, key []byte, f *found) bool {
-	h, key = s.own(h, key)
+	h, key = s.storedKey(h, key)
 	d := s.dir[h<<s.bits>>(64-s.depth)]
 	if d == 0 {
 		return false

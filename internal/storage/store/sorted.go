@@ -14,7 +14,7 @@ import "bytes"
 // new. score must not be NaN.
 func (c *Collection) SetScore(member []byte, score float64) (created bool) {
 	bits := scoreBits(score)
-	e := c.write(member, nil, bits)
+	e := c.encodeElement(member, nil, bits)
 	if !c.large {
 		i, ok := c.packed.find(byScore, member)
 		if ok && byScore.numberOf(c.packed.elem(i)) == bits {
@@ -50,13 +50,13 @@ func (c *Collection) moveMember(e []byte) (created bool) {
 		if old == x.key {
 			return false
 		}
-		c.take()
+		c.takeTrees()
 		c.main.find(&target{old, x.rest}, &c.p, false)
 		c.main.remove(&c.p)
 		c.main.descend(&x, &c.p)
 		c.members.replace(&c.q, c.memberOf(e), uint8(member.key))
 	} else {
-		c.take()
+		c.takeTrees()
 		c.main.descend(&x, &c.p) // prefetches the leaf while members is updated
 		c.members.insert(&c.q, c.memberOf(e), uint8(member.key))
 	}
@@ -74,9 +74,9 @@ func (c *Collection) moveLongMember(x *target, e []byte) (created bool) {
 	if ok {
 		c.deleteFound(old, x.rest)
 	}
-	c.take()
+	c.takeTrees()
 	c.main.find(x, &c.p, true)
-	c.addMember(c.main.beside(&c.p, -1), e)
+	c.addMember(c.main.neighbor(&c.p, -1), e)
 	c.insertScored(e)
 	return !ok
 }
@@ -84,10 +84,10 @@ func (c *Collection) moveLongMember(x *target, e []byte) (created bool) {
 // insertScored inserts an element into main at c.p. If the next member's locator would then lead to
 // the new element instead, insertScored first extends that locator (see stub.go).
 func (c *Collection) insertScored(e []byte) {
-	next := c.main.beside(&c.p, 0)
+	next := c.main.neighbor(&c.p, 0)
 	if next != nil && isLong(next[8:]) {
 		needed := locatorLength(e, next)
-		if needed > 0 && needed > locatorLength(c.main.beside(&c.p, -1), next) {
+		if needed > 0 && needed > locatorLength(c.main.neighbor(&c.p, -1), next) {
 			c.findMember(next[8:])
 			c.removeMember()
 			c.addMember(e, next)
@@ -184,7 +184,7 @@ func (c *Collection) deleteMember(member []byte) bool {
 // deleteFound removes the member that scoreOf has just found from both trees.
 func (c *Collection) deleteFound(score uint64, member []byte) {
 	c.placeFound(score, member)
-	c.take()
+	c.takeTrees()
 	c.main.remove(&c.p)
 	c.removeMember()
 }

@@ -180,7 +180,7 @@ func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 		h.free[s.class]--
 		s.live--
 		if s.live == 0 {
-			h.leaves--
+			h.numLeaving--
 			h.unlink(s)
 			h.dropSpan(r, s)
 		}

@@ -7,7 +7,7 @@ import (
 
 // New stream entries are inserted in the middle of the tree, between the older entries and the
 // Side. They must still produce full leaves, as appends at the end of a tree do.
-func TestStream_EntriesOfAStreamFillTheirLeaves(t *testing.T) {
+func TestStream_AppendsProduceFullLeaves(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()
 	key := []byte("stream")

@@ -208,5 +208,5 @@ func (c *Collection) appendLocator(dst []byte, s stub) []byte {
 func (c *Collection) locate(score uint64, locator []byte) Element {
 	c.main.find(&target{score, locator}, &c.p, true)
 	c.main.stepToNextLeaf(&c.p)
-	return read(KindSorted, c.main.elem(&c.p))
+	return decodeElement(KindSorted, c.main.elem(&c.p))
 }

@@ -15,7 +15,7 @@ func wantAll([]byte) bool { return true }
 // This test runs the random collection model while maintaining a second map that is updated only
 // for the keys that Cut returns. Read must agree with that map, even after further writes if the
 // cut pins. Some of the writes are rolled back with an Undo.
-func TestTracker_NotesEveryChangeAndKeepsTheValuesOfTheCut(t *testing.T) {
+func TestTracker_RecordsEveryChangeAndReadsAsOfTheCut(t *testing.T) {
 	smallNodes(t)
 	options := TrackOptions{Prefixes: []string{"h", "h1", "z"}, Kind: KindHash, Wanted: wantAll}
 	for seed := range suite.Size[uint64](4, 40) {
@@ -127,7 +127,7 @@ func setString(t *Table, key []byte) {
 	s.Put(h, key, key, Meta{})
 }
 
-func TestTracker_NotesOnlyItsPrefixesAndItsKind(t *testing.T) {
+func TestTracker_RecordsOnlyItsPrefixesAndKind(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
 	long := strings.Repeat("p", 2*maxTrieNodes)

@@ -32,8 +32,8 @@ type tree struct {
 
 // Node size limits. They are variables so that tests can build deep trees from few elements.
 var (
-	leafMost  = 2048 // bytes in a leaf with more than one element
-	innerMost = 256  // children per inner node
+	maxLeafSize = 2048 // bytes in a leaf with more than one element
+	maxChildren = 256  // children per inner node
 )
 
 // grownLeafSize returns the size to allocate for a leaf that needs size bytes now and is likely to
@@ -42,7 +42,7 @@ func (t *tree) grownLeafSize(size int) int {
 	if t.tight {
 		return size
 	}
-	return min(size+size/16, max(leafMost, size))
+	return min(size+size/16, max(maxLeafSize, size))
 }
 
 // path records the route from the root to an element, or to the position where an element would be
@@ -279,7 +279,7 @@ func (t *tree) elem(p *path) []byte { return t.nodes.node(p.leaf).elem(t.order, 
 
 // neighbor returns the element that is offset positions away from p, or nil if there is none. The
 // element may be in another leaf.
-func (t *tree) beside(p *path, offset int) []byte {
+func (t *tree) neighbor(p *path, offset int) []byte {
 	if t.root == 0 {
 		return nil
 	}

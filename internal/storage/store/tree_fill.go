@@ -14,7 +14,7 @@ type filler struct {
 
 // add appends the next element, which has the given sort number.
 func (f *filler) add(e []byte, number uint64) {
-	if l := len(f.starts); l > 0 && f.order.leafSize(l+1, len(f.data)+f.order.sizeOf(e)) > leafMost {
+	if l := len(f.starts); l > 0 && f.order.leafSize(l+1, len(f.data)+f.order.sizeOf(e)) > maxLeafSize {
 		f.endLeaf()
 	}
 	if len(f.starts) == 0 {
@@ -56,7 +56,7 @@ func (f *filler) end() {
 	}
 	for level := 1; len(f.row) > 1; level++ {
 		kids := f.row
-		parents := (len(kids) + innerMost - 1) / innerMost
+		parents := (len(kids) + maxChildren - 1) / maxChildren
 		// Reuse the slice. Each parent overwrites a child that has already been copied into a
 		// parent.
 		f.row = f.row[:0]

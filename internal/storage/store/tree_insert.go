@@ -7,14 +7,14 @@ func (t *tree) own(p *path) {
 	for d := range p.depth {
 		if s := &p.inner[d]; !t.log.mayChange(t.nodes, s.ref) {
 			s.ref = t.copyInner(s.ref)
-			t.point(p, d, s.ref)
+			t.repoint(p, d, s.ref)
 		}
 	}
 	if !t.log.mayChange(t.nodes, p.leaf) {
 		old := t.nodes.node(p.leaf)
 		ref, _ := t.copyLeaf(old, old.size(t.order))
 		t.drop(p.leaf)
-		t.point(p, p.depth, ref)
+		t.repoint(p, p.depth, ref)
 	}
 }
 
@@ -55,7 +55,7 @@ func (t *tree) copyLeaf(old node, size int) (uint32, node) {
 
 // repoint replaces the node at the given depth of a path with ref, updating both the path and the
 // node's parent. The caller is responsible for freeing the old node.
-func (t *tree) point(p *path, depth int, ref uint32) {
+func (t *tree) repoint(p *path, depth int, ref uint32) {
 	if depth == p.depth {
 		p.leaf = ref
 	} else {
@@ -91,7 +91,7 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 	t.add(p, 1)
 	n := t.nodes.node(p.leaf)
 	switch size := t.order.leafSize(n.len()+1, n.used()+t.order.sizeOf(e)); {
-	case size > leafMost:
+	case size > maxLeafSize:
 		t.split(p, e, tag)
 	case size <= n.blockBytes():
 		n.insertInto(n, t.order, p.pos, e, tag)
@@ -99,16 +99,16 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 		capacity := t.grownLeafSize(size)
 		// Lists mostly grow at their ends, so this leaf is likely to fill up.
 		if t.order == byPlace {
-			capacity = min(2*size, leafMost)
+			capacity = min(2*size, maxLeafSize)
 		}
 		// In a tree this large, allocating a full-size leaf at the edge wastes relatively little.
 		if p.depth > 1 && !t.order.hashed() && t.atEdge(p) {
-			capacity = leafMost
+			capacity = maxLeafSize
 		}
 		ref, to := t.newNode(capacity)
 		n.insertInto(to, t.order, p.pos, e, tag)
 		t.free(p.leaf)
-		t.point(p, p.depth, ref)
+		t.repoint(p, p.depth, ref)
 	}
 }
 
@@ -119,7 +119,7 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	l := n.len()
 	// Give the element its own leaf if it is large, or if elements are arriving in order. In the
 	// latter case, this leaves the old leaf full instead of half empty.
-	alone := len(e) > leafMost/2-leafLeast || l == 1 || t.inOrder(p, e)
+	alone := len(e) > maxLeafSize/2-minLeafSize || l == 1 || t.inOrder(p, e)
 	// The old elements in the range [from, to) end up in the same leaf as the new element.
 	from := p.pos
 	to := p.pos
@@ -223,7 +223,7 @@ func (t *tree) spread(p *path, depth int, parts []uint32) {
 	more := len(parts) - 1
 	n := t.widen(p, depth-1, more)
 	l := n.len()
-	n.take(at+1+more, n, at+1, l-at-1)
+	n.copyChildren(at+1+more, n, at+1, l-at-1)
 	for i, part := range parts {
 		key := n.children()[at].key
 		if i > 0 {
@@ -232,7 +232,7 @@ func (t *tree) spread(p *path, depth int, parts []uint32) {
 		n.children()[at+i] = child{key, part, uint32(t.nodes.node(part).total())}
 	}
 	n.setLen(l + more)
-	if l+more > innerMost {
+	if l+more > maxChildren {
 		t.splitInner(p, depth-1)
 	}
 }
@@ -263,7 +263,7 @@ func (t *tree) widen(p *path, depth, more int) node {
 	}
 	to, o := t.newInner(n.children()[:l], l+more+(l+more)/8+1, n.level())
 	t.free(ref)
-	t.point(p, depth, to)
+	t.repoint(p, depth, to)
 	return o
 }
 
@@ -304,7 +304,7 @@ func (t *tree) replace(p *path, e []byte, tag uint8) {
 		ref, o := t.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
 		o.insertInto(o, t.order, 0, e, tag)
 		t.free(p.leaf)
-		t.point(p, p.depth, ref)
+		t.repoint(p, p.depth, ref)
 		return
 	}
 	shorter := len(e) < len(old)

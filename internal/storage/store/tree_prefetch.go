@@ -8,7 +8,7 @@ import (
 )
 
 // PrefetchBatch is the maximum number of elements that one call to PrefetchElements handles.
-const PrefetchAtOnce = 16
+const PrefetchBatch = 16
 
 // prefetchFrom is the minimum number of elements for which prefetching is worthwhile. Smaller trees
 // are probably in the CPU cache already.
@@ -57,7 +57,7 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 	if r.count < prefetchFrom || !o.hashed() {
 		return
 	}
-	var scratch [PrefetchAtOnce]descent
+	var scratch [PrefetchBatch]descent
 	all := scratch[:min(len(elements)/step, len(scratch))]
 	for i := range all {
 		all[i] = descent{at: h.node(r.main), hash: elementHash(elements[i*step]), hi: ^uint64(0)}

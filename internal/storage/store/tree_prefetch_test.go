@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestPrefetch_FindsTheLeavesOfElementsAndAllocatesNothing(t *testing.T) {
+func TestPrefetch_FindsTheRightLeavesWithoutAllocating(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
 	elements := [][]byte{[]byte("7"), []byte("31000"), []byte("absent"), {}}

@@ -19,7 +19,7 @@ func (t *tree) remove(p *path) {
 func (t *tree) fit(p *path) {
 	n := t.nodes.node(p.leaf)
 	size := n.size(t.order)
-	if size < leafMost/4 && t.merge(p) {
+	if size < maxLeafSize/4 && t.merge(p) {
 		return
 	}
 	if size >= n.blockBytes()*3/4 || nodeClassOf(t.grownLeafSize(size)) == n.class() {
@@ -32,7 +32,7 @@ func (t *tree) fit(p *path) {
 func (t *tree) resizeLeaf(p *path, size int) {
 	ref, _ := t.copyLeaf(t.nodes.node(p.leaf), size)
 	t.free(p.leaf)
-	t.point(p, p.depth, ref)
+	t.repoint(p, p.depth, ref)
 }
 
 // trimLastLeaf releases the spare capacity that appends have reserved in the last leaf. p is used
@@ -64,7 +64,7 @@ func (t *tree) merge(p *path) bool {
 		a := t.nodes.node(parent.child(i))
 		b := t.nodes.node(parent.child(i + 1))
 		size := t.order.leafSize(a.len()+b.len(), a.used()+b.used())
-		if size > leafMost*3/4 {
+		if size > maxLeafSize*3/4 {
 			continue
 		}
 		ref, o := t.copyLeaf(a, t.grownLeafSize(size))
@@ -103,11 +103,11 @@ func (t *tree) removeChild(p *path, depth int) {
 		t.removeChild(p, depth-1)
 		return
 	}
-	n.take(int(s.i), n, int(s.i)+1, l-int(s.i))
+	n.copyChildren(int(s.i), n, int(s.i)+1, l-int(s.i))
 	n.setLen(l)
 	if depth == 1 {
 		t.shorten()
-	} else if l < innerMost/4 {
+	} else if l < maxChildren/4 {
 		t.mergeInner(p, depth-1)
 	}
 }
@@ -126,15 +126,15 @@ func (t *tree) mergeInner(p *path, depth int) {
 		b := t.nodes.node(right)
 		l := a.len()
 		m := b.len()
-		if l+m > innerMost*3/4 {
+		if l+m > maxChildren*3/4 {
 			continue
 		}
 		ref, o := t.newInner(a.children()[:l], l+m+1, a.level())
-		o.take(l, b, 0, m)
+		o.copyChildren(l, b, 0, m)
 		o.children()[l].key = parent.children()[i+1].key // b's first key is not meaningful
 		o.setLen(l + m)
-		t.leave(left)
-		t.leave(right)
+		t.dropInner(left)
+		t.dropInner(right)
 		t.replaceTwo(p, depth, i, ref)
 		return
 	}
@@ -143,7 +143,7 @@ func (t *tree) mergeInner(p *path, depth int) {
 // dropInner drops the tree's reference to an inner node whose children have been adopted by another
 // node. If the old node is shared, it keeps its references to the children, so new ones are added
 // for the adopter.
-func (t *tree) leave(ref uint32) {
+func (t *tree) dropInner(ref uint32) {
 	if !t.nodes.shared(ref) {
 		t.free(ref)
 		return
@@ -164,7 +164,7 @@ func (t *tree) shorten() {
 		}
 		old := t.root
 		t.root = n.child(0)
-		t.leave(old)
+		t.dropInner(old)
 	}
 }
 

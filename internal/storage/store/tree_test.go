@@ -40,7 +40,7 @@ func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
 		w.leaf(n, least)
 		return n.len()
 	}
-	if n.len() > innerMost {
+	if n.len() > maxChildren {
 		w.Fatalf("inner node has %d children, which exceeds the limit", n.len())
 	}
 	for i := range n.len() {
@@ -64,7 +64,7 @@ func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
 
 func (w *treeChecker) leaf(n node, least uint64) {
 	w.Helper()
-	if n.len() > 1 && n.size(w.order) > leafMost {
+	if n.len() > 1 && n.size(w.order) > maxLeafSize {
 		w.Fatalf("leaf with %d elements has %d bytes, which exceeds the limit", n.len(), n.size(w.order))
 	}
 	for i := range n.len() {

@@ -58,7 +58,7 @@ func (l *nodeLog) mayChange(nodes *nodeHeap, ref uint32) bool {
 }
 
 func (l *nodeLog) save(name nodeName) bool {
-	if l.knows(name) {
+	if l.contains(name) {
 		return true
 	}
 	n := name.nodes.node(name.ref)
@@ -74,7 +74,7 @@ func (l *nodeLog) save(name nodeName) bool {
 
 // contains reports whether a node was created or saved in this log. No node is freed until Keep, so
 // a nodeName is never reused for a different node.
-func (l *nodeLog) knows(name nodeName) bool {
+func (l *nodeLog) contains(name nodeName) bool {
 	if l.known != nil {
 		return l.known[name]
 	}

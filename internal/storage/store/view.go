@@ -36,13 +36,13 @@ type TableView struct {
 	spill                  atomic.Pointer[Spill] // see SpillTo
 	spills                 atomic.Bool
 
-	at     int // index of the stripe being walked
-	from   *stripeView
-	ready  []saved // buffers taken from the queue of from, not yet returned by Next
-	handed saved   // the buffer that Next returned most recently
-	given  int
-	large  flattener
-	coder  coder // decompresses the entries in handed
+	at       int // index of the stripe being walked
+	from     *stripeView
+	ready    []saved // buffers taken from the queue of from, not yet returned by Next
+	handed   saved   // the buffer that Next returned most recently
+	returned int
+	large    flattener
+	coder    coder // decompresses the entries in handed
 }
 
 // stripeView is the state of a view for one stripe. Its mutable fields are guarded by the stripe
@@ -154,8 +154,8 @@ func (i *TableView) Next(dst []Entry) []Entry {
 		i.freeLastBuffer()
 		if len(i.ready) == 0 && !i.fetch() {
 			if invariants.Enabled && !i.Cancelled() {
-				invariants.Check(i.views == nil || i.given == i.len, "view has %d entries, but Next returned %d",
-					i.len, i.given)
+				invariants.Check(i.views == nil || i.returned == i.len, "view has %d entries, but Next returned %d",
+					i.len, i.returned)
 			}
 			return dst
 		}
@@ -163,7 +163,7 @@ func (i *TableView) Next(dst []Entry) []Entry {
 		i.ready = i.ready[1:]
 		dst = i.from.decode(i.handed, dst, &i.large)
 	}
-	i.given += len(dst)
+	i.returned += len(dst)
 	return dst
 }
 
@@ -446,7 +446,7 @@ func (v *stripeView) unpin(b saved) {
 		}
 		trees := block{unsafe.Add(b.p, at-int(r.n))}.roots()
 		trees.each(v.shard.nodesOf(&trees).drop)
-		v.shard.leaveFar(trees.far)
+		v.shard.releaseFar(trees.far)
 	}
 }
 

@@ -60,7 +60,7 @@ func (w *walk) listElem(leaf node, follows bool) (e []byte) {
 func (c *Collection) At(i int) Element {
 	o := c.owner()
 	from, _ := c.places()
-	return read(o.kind, o.raw(from+i, &o.walk))
+	return decodeElement(o.kind, o.raw(from+i, &o.walk))
 }
 
 // From returns an iterator over indexes and elements, going forward from index i.
@@ -75,7 +75,7 @@ func (c *Collection) each(i, step int) iter.Seq2[int, Element] {
 		o := c.owner()
 		for ; ; i += step {
 			from, to := c.places() // yield may have changed the bounds
-			if i < 0 || from+i >= to || !yield(i, read(o.kind, o.raw(from+i, &w))) {
+			if i < 0 || from+i >= to || !yield(i, decodeElement(o.kind, o.raw(from+i, &w))) {
 				return
 			}
 		}
@@ -94,7 +94,7 @@ func (c *Collection) ByHash(from uint64) iter.Seq2[uint64, Element] {
 			for i := range c.packed.len() {
 				e := c.packed.elem(i)
 				wanted := from == 0 || elementHash(c.main.order.keyOf(e)) >= from
-				if wanted && !yield(from, read(c.kind, e)) {
+				if wanted && !yield(from, decodeElement(c.kind, e)) {
 					return
 				}
 			}
@@ -108,7 +108,7 @@ func (c *Collection) ByHash(from uint64) iter.Seq2[uint64, Element] {
 		t.find(&target{key: from}, &c.p, true)
 		for ; t.stepToNextLeaf(&c.p); c.p.pos++ {
 			raw := t.elem(&c.p)
-			if !yield(t.order.numberOf(raw), read(c.kind, c.plain(raw))) {
+			if !yield(t.order.numberOf(raw), decodeElement(c.kind, c.plain(raw))) {
 				return
 			}
 		}

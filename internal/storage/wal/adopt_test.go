@@ -11,7 +11,7 @@ import (
 // The first Open creates a segment but fails before it has synced the directory. The second Open
 // finds the segment and appends to it. The record must then survive a power failure, which requires
 // the second Open to sync the directory.
-func TestSegment_WhoseDirectoryWasNotSyncedIsNotLostLater(t *testing.T) {
+func TestSegment_UnsyncedDirectoryEntrySurvivesPowerFailure(t *testing.T) {
 	for seed := range int64(20) {
 		mem := vfs.NewMem()
 		failed := false

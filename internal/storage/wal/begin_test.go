@@ -9,7 +9,7 @@ import (
 
 // Begin creates a first segment that is too small for most records. The log must accept them anyway
 // by adding larger segments.
-func TestBegin_BegunLogTakesRecordsOfAnySize(t *testing.T) {
+func TestBegin_NewLogAcceptsRecordsOfAnySize(t *testing.T) {
 	fs := vfs.NewMem()
 	if err := vfs.MkdirAllSync(fs, "log"); err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ type Report struct {
 	// EverySec or Never, a power failure can lose one batch but preserve later ones.
 	UnsyncedBatches int
 	// Corruption describes where the log is corrupt. It is nil if the log is intact.
-	Damage *CorruptError
+	Corruption *CorruptError
 	// Actions lists the steps that Repair took or, in a dry run, would take.
 	Actions []string
 }
@@ -39,7 +39,7 @@ func Check(fs vfs.FS, dir string) (Report, error) {
 }
 
 func (w *walk) report() Report {
-	rep := Report{TornBytes: w.tornBytes(), UnsyncedBatches: w.unsyncedBatches(), Damage: w.damage}
+	rep := Report{TornBytes: w.tornBytes(), UnsyncedBatches: w.unsyncedBatches(), Corruption: w.corruption}
 	for _, s := range slices.Concat(w.kept, w.later) {
 		rep.Segments++
 		rep.Bytes += s.size
@@ -59,7 +59,7 @@ func Repair(fs vfs.FS, dir string, dryRun bool) (Report, error) {
 		return Report{}, err
 	}
 	r := &repair{walk: w, dryRun: dryRun, rep: w.report()}
-	if w.damage == nil {
+	if w.corruption == nil {
 		return r.rep, nil
 	}
 	if err := r.run(); err != nil {
@@ -133,7 +133,7 @@ func (r *repair) setAside(name string) error {
 }
 
 // cutEnd copies the bytes after the last usable batch to a separate file and overwrites them with zeros.
-func (r *repair) cutEnd(s *found) error {
+func (r *repair) cutEnd(s *diskSegment) error {
 	from := s.rest.dirtyFrom
 	to := s.rest.dirtyTo
 	if from == to {
@@ -155,12 +155,12 @@ func (r *repair) cutEnd(s *found) error {
 	if err := r.fs.SyncDir(r.dir); err != nil {
 		return err
 	}
-	return zeroRest(r.fs, s)
+	return zeroRemainder(r.fs, s)
 }
 
 // zeroRemainder overwrites the bytes after a segment's last usable batch with zeros and syncs the
 // file.
-func zeroRest(fs vfs.FS, s *found) error {
+func zeroRemainder(fs vfs.FS, s *diskSegment) error {
 	if s.rest.dirtyFrom == s.rest.dirtyTo {
 		return nil
 	}
@@ -209,8 +209,8 @@ func Exists(fs vfs.FS, dir string) (bool, error) {
 // has moved every segment aside. The first segment has the minimum size, and Open later adds
 // segments of the configured size.
 func Begin(fs vfs.FS, dir string, now time.Time) error {
-	there, err := Exists(fs, dir)
-	if err == nil && there {
+	exists, err := Exists(fs, dir)
+	if err == nil && exists {
 		err = errors.New("the directory already contains a log")
 	}
 	if err != nil {

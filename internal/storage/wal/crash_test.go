@@ -98,11 +98,11 @@ type crashRun struct {
 	log    *Log
 	next   map[uint32]uint64
 
-	mu     sync.Mutex // guards the fields below
-	crash  *rand.Rand
-	live   bool // whether crashes are being simulated
-	clones int
-	during func() uint64 // returns the durable position of the current log
+	mu         sync.Mutex // guards the fields below
+	crash      *rand.Rand
+	live       bool // whether crashes are being simulated
+	clones     int
+	durablePos func() uint64 // returns the durable position of the current log
 }
 
 // boundary is called before each disk operation. If the operation modifies the disk, boundary
@@ -119,7 +119,7 @@ func (r *crashRun) boundary(op vfs.Op) error {
 	}
 	// Read the durable position before cloning, so that the clone can only contain more than was
 	// promised, never less.
-	durable := r.during()
+	durable := r.durablePos()
 	strict := r.disk.CrashClone(nil)
 	loose := r.disk.CrashClone(r.crash)
 	p := r.model.promise(durable)
@@ -184,7 +184,7 @@ func (r *crashRun) open() {
 	// Simulate crashes during recovery too. Everything appended before the log was closed must
 	// survive them.
 	r.mu.Lock()
-	r.during = func() uint64 { return 0 }
+	r.durablePos = func() uint64 { return 0 }
 	r.model.base = len(r.model.calls)
 	r.live = true
 	r.mu.Unlock()
@@ -196,7 +196,7 @@ func (r *crashRun) open() {
 		r.t.Fatal(err)
 	}
 	r.mu.Lock()
-	r.during = l.DurablePos
+	r.durablePos = l.DurablePos
 	r.mu.Unlock()
 	r.log = l
 }
@@ -280,7 +280,7 @@ func (r *crashRun) snapshot() {
 // This test simulates a power failure before every write, sync and rename of a random workload.
 // Recovery must always yield a run of whole Append calls that includes every durable record not
 // covered by a snapshot.
-func TestCrash_NothingPromisedIsLostInACrashAtAnyBoundary(t *testing.T) {
+func TestCrash_DurableRecordsSurviveCrashAtAnyPoint(t *testing.T) {
 	seeds := suite.Size(1, 4)
 	steps := 80
 	for _, p := range policies {

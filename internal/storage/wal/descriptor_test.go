@@ -47,10 +47,10 @@ func (f *reportedOnceFS) fail() {
 
 func (f *reportedOnceFile) Sync() error {
 	f.fs.mu.Lock()
-	tell := f.fs.failed[f]
+	pending := f.fs.failed[f]
 	f.fs.failed[f] = false
 	f.fs.mu.Unlock()
-	if tell {
+	if pending {
 		return syscall.EIO
 	}
 	return f.File.Sync()
@@ -58,7 +58,7 @@ func (f *reportedOnceFile) Sync() error {
 
 // The goroutine that writes zeros also syncs the segment. Its sync must not consume a write-back
 // error that the writer needs to see.
-func TestDescriptors_OnlyTheWriterReceivesTheErrorOfAFailedWrite(t *testing.T) {
+func TestDescriptors_ZeroingDoesNotHideWriteBackErrors(t *testing.T) {
 	disk := &reportedOnceFS{FS: vfs.NewMem(), failed: map[*reportedOnceFile]bool{}}
 	o := small(disk, Always)
 	o.SegmentBytes = 1 << 20 // large enough for zeroing ahead

@@ -13,7 +13,7 @@ import (
 // Running out of file descriptors does not mean that the disk has failed. The log must keep using
 // the space it has, reject appends once that is full, and accept them again when files can be
 // opened.
-func TestDescriptors_TooManyOpenFilesNeverEndTheLog(t *testing.T) {
+func TestDescriptors_TooManyOpenFilesIsNotFatal(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			var short atomic.Bool

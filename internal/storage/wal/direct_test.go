@@ -60,7 +60,7 @@ func TestDirectIO_OnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 
 // An event loop calls SyncHere only while SyncTime is short. On a disk without a write cache, all
 // the time is spent in the direct write rather than in fsync, so SyncTime must include the write.
-func TestDirectIO_TimeOfASyncIncludesItsWrite(t *testing.T) {
+func TestDirectIO_SyncTimeIncludesTheWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow = 5 * time.Millisecond
 		fs := vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {

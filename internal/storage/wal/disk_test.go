@@ -55,7 +55,7 @@ func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
 	}
 	mustAppend(t, l, rec(1, 1, 10))
 	mustSync(t, l)
-	quiet(l)
+	waitIdle(l)
 	armed.Store(true)
 	pos := mustAppend(t, l, rec(1, 2, 10))
 	l.NotifyDurable(pos, func() { acknowledged.Store(true) })
@@ -85,7 +85,7 @@ func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
 }
 
 // waitIdle waits until the prepare goroutine has no work left.
-func quiet(l *Log) {
+func waitIdle(l *Log) {
 	for {
 		l.mu.Lock()
 		next, ahead := l.nextZeros()
@@ -101,7 +101,7 @@ func quiet(l *Log) {
 
 // On a full disk, Append must return ErrNoSpace without losing any record that it has accepted.
 // Once space is available, the log must resume automatically.
-func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *testing.T) {
+func TestDisk_FullDiskRejectsAppendsUntilSpaceIsFreed(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			m := vfs.NewMem()
@@ -121,7 +121,7 @@ func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *
 				}
 			}
 			mustSync(t, l) // all accepted records must fit
-			if s := l.Stats(); !s.NoSpace || s.RefusedNoSpace == 0 || l.durable.Load() != l.AppendedPos() {
+			if s := l.Stats(); !s.NoSpace || s.RejectedNoSpace == 0 || l.durable.Load() != l.AppendedPos() {
 				t.Errorf("Stats() on a full disk = %+v, want NoSpace, some rejected appends, and all "+
 					"accepted records durable", s)
 			}
@@ -142,7 +142,7 @@ func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *
 	}
 }
 
-func TestDisk_TruncationGivesAFullDiskItsSpaceBack(t *testing.T) {
+func TestDisk_TruncationFreesSpaceOnAFullDisk(t *testing.T) {
 	m := vfs.NewMem()
 	m.SetLimit(64 << 10)
 	l, _ := mustOpen(t, small(m, Always))
@@ -210,7 +210,7 @@ func TestDisk_NewLogOnAFullDiskFailsWithErrNoSpace(t *testing.T) {
 	mustClose(t, l)
 }
 
-func TestDisk_WithoutAllocationZerosReserveTheSpace(t *testing.T) {
+func TestDisk_WritesZerosIfAllocateIsUnsupported(t *testing.T) {
 	m := vfs.NewMem()
 	fs := vfs.Inject(m, func(op vfs.Op) error {
 		if op.Kind == vfs.OpAllocate {
@@ -231,7 +231,7 @@ func TestDisk_WithoutAllocationZerosReserveTheSpace(t *testing.T) {
 
 // While an fsync hangs under policy EverySec, nothing may be reported as durable, and appends must
 // be rejected once stallLimit has passed. This bounds how many writes a power failure can lose.
-func TestDisk_StalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *testing.T) {
+func TestDisk_StalledSyncRejectsAppendsUnderEverySec(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		var stalling atomic.Bool
@@ -269,7 +269,7 @@ func TestDisk_StalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *test
 	})
 }
 
-func TestDisk_BackgroundSyncDoesNotHoldUpAppendsOrFlushes(t *testing.T) {
+func TestDisk_BackgroundSyncDoesNotBlockAppendOrFlush(t *testing.T) {
 	release := make(chan struct{})
 	entered := make(chan struct{})
 	var once sync.Once
@@ -298,7 +298,7 @@ func TestDisk_BackgroundSyncDoesNotHoldUpAppendsOrFlushes(t *testing.T) {
 
 // A killed process can leave records that exist only in the page cache. Once a restart has replayed
 // them, they must survive a power failure.
-func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
+func TestDisk_ReplayedRecordsAreDurable(t *testing.T) {
 	m := vfs.NewMem()
 	var stalling atomic.Bool
 	release := make(chan struct{})
@@ -331,7 +331,7 @@ func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
 	killed.done.Wait()
 	l, got := mustOpen(t, small(m, Never))
 	wantRecords(t, got, want)
-	got, err := openDamaged(t, m.CrashClone(nil))
+	got, err := tryOpen(t, m.CrashClone(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -349,7 +349,7 @@ func (l *Log) closeWithoutWriting() {
 
 // A power failure can lose one batch and preserve later, unacknowledged ones. After recovery has
 // discarded those batches, they must not reappear, even if new batches fill the gap exactly.
-func TestDisk_WhatWasCutDoesNotComeBackLater(t *testing.T) {
+func TestDisk_DiscardedBatchesNeverReappear(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Never))
 	for i := range 4 {
@@ -362,7 +362,7 @@ func TestDisk_WhatWasCutDoesNotComeBackLater(t *testing.T) {
 	l.closeWithoutWriting()
 
 	rep, err := Check(m, testDir)
-	if err != nil || rep.Damage != nil || rep.UnsyncedBatches != 2 {
+	if err != nil || rep.Corruption != nil || rep.UnsyncedBatches != 2 {
 		t.Fatalf("Check() = %+v, %v, want no corruption and 2 unsynced batches", rep, err)
 	}
 	// Open writes a sync mark as batch 2, so the new record goes into batch 3. Size the record so

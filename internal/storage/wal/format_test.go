@@ -44,7 +44,7 @@ func TestFormat_RecordsReadBackAsWritten(t *testing.T) {
 
 // A batch must fail verification at another offset, in another segment, and in an earlier file with
 // the same name but a different salt.
-func TestFormat_BatchVerifiesInItsOwnPlaceOnly(t *testing.T) {
+func TestFormat_BatchIsValidOnlyAtItsOriginalLocation(t *testing.T) {
 	id := newIdentity(3, 0xABCDEF)
 	const off = headerBytes + 64
 	records := appendRecord(nil, rec(1, 1, 50))

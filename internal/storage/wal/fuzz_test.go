@@ -55,8 +55,8 @@ func FuzzSegment(f *testing.F) {
 		if _, err := Repair(m, testDir, false); err != nil {
 			t.Fatal(err)
 		}
-		if rep, err := Check(m, testDir); err != nil || rep.Damage != nil {
-			t.Fatalf("after Repair, Check() returned corruption %v and error %v, want neither", rep.Damage, err)
+		if rep, err := Check(m, testDir); err != nil || rep.Corruption != nil {
+			t.Fatalf("after Repair, Check() returned corruption %v and error %v, want neither", rep.Corruption, err)
 		}
 	})
 }

@@ -37,8 +37,8 @@ const (
 	groupCommitYields = 5000
 	groupCommitDecay  = 8 // each round, expected drops by 1/8 of its excess
 
-	pausePart    = 8 // a pause lasts 1/8 of a sync; see pause
-	longestPause = 15 * time.Millisecond
+	pauseDivisor = 8 // a pause lasts 1/8 of a sync; see pause
+	maxPause     = 15 * time.Millisecond
 )
 
 // synced updates the estimates after a round. released is the number of appends that the sync made
@@ -58,7 +58,7 @@ func (g *groupCommit) synced(released, arrived int, took time.Duration) {
 // shouldWait reports whether the writer should keep waiting. pending is the number of appends that
 // are not yet durable, sinceFirst is the time since the wait began, and sinceLast is the time since
 // the latest append.
-func (g *groupCommit) more(pending int, sinceFirst, sinceLast time.Duration) bool {
+func (g *groupCommit) shouldWait(pending int, sinceFirst, sinceLast time.Duration) bool {
 	return pending*2 < g.expected &&
 		sinceLast < groupCommitQuiet &&
 		sinceFirst < min(g.sync, groupCommitLimit)
@@ -76,7 +76,7 @@ func (g *groupCommit) pause() time.Duration {
 	if g.sync < slowSync || g.expected < 2 {
 		return 0
 	}
-	return min(g.sync/pausePart, longestPause)
+	return min(g.sync/pauseDivisor, maxPause)
 }
 
 // slowSync is the sync duration at or above which a disk is considered slow.

@@ -8,22 +8,22 @@ import (
 func TestGroupCommit_SingleCallerNeverWaits(t *testing.T) {
 	var g groupCommit
 	for range 100 {
-		if g.more(1, 0, 0) {
+		if g.shouldWait(1, 0, 0) {
 			t.Fatal("shouldWait() = true with a single caller, want false")
 		}
 		g.synced(1, 0, 100*time.Microsecond)
 	}
 }
 
-func TestGroupCommit_LockstepCallersAreWaitedForUpToHalf(t *testing.T) {
+func TestGroupCommit_WaitsForHalfOfLockstepCallers(t *testing.T) {
 	var g groupCommit
 	g.synced(50, 0, 200*time.Microsecond)
 	for pending := 1; pending < 25; pending++ {
-		if !g.more(pending, 10*time.Microsecond, 5*time.Microsecond) {
+		if !g.shouldWait(pending, 10*time.Microsecond, 5*time.Microsecond) {
 			t.Fatalf("shouldWait() = false with %d of 50 appends pending, want true", pending)
 		}
 	}
-	if g.more(25, 10*time.Microsecond, 5*time.Microsecond) {
+	if g.shouldWait(25, 10*time.Microsecond, 5*time.Microsecond) {
 		t.Error("shouldWait() = true with 25 of 50 appends pending, want false")
 	}
 }
@@ -31,23 +31,23 @@ func TestGroupCommit_LockstepCallersAreWaitedForUpToHalf(t *testing.T) {
 func TestGroupCommit_WaitEndsWithoutNewAppendsOrAtItsTimeLimit(t *testing.T) {
 	var g groupCommit
 	g.synced(50, 0, 200*time.Microsecond)
-	if g.more(3, 60*time.Microsecond, groupCommitQuiet) {
+	if g.shouldWait(3, 60*time.Microsecond, groupCommitQuiet) {
 		t.Error("shouldWait() = true after groupCommitQuiet without an append, want false")
 	}
-	if g.more(3, 200*time.Microsecond, 0) {
+	if g.shouldWait(3, 200*time.Microsecond, 0) {
 		t.Error("shouldWait() = true after waiting as long as a sync takes, want false")
 	}
 	g.synced(50, 0, time.Hour)
-	if g.more(3, groupCommitLimit, 0) {
+	if g.shouldWait(3, groupCommitLimit, 0) {
 		t.Error("shouldWait() = true after groupCommitLimit on a slow disk, want false")
 	}
 }
 
-func TestGroupCommit_CallersThatLeftAreForgottenSoon(t *testing.T) {
+func TestGroupCommit_EstimateDecaysWhenCallersLeave(t *testing.T) {
 	var g groupCommit
 	g.synced(1000, 0, 100*time.Microsecond)
 	rounds := 0
-	for ; g.more(1, 0, 0); rounds++ {
+	for ; g.shouldWait(1, 0, 0); rounds++ {
 		g.synced(1, 0, 100*time.Microsecond)
 	}
 	if rounds > 60 {
@@ -67,7 +67,7 @@ func TestGroupCommit_PausesOnlyForASlowDiskWithSeveralCallers(t *testing.T) {
 		{1, 0, 24 * time.Millisecond, 0},
 		{1, 1, 24 * time.Millisecond, 3 * time.Millisecond},
 		{50, 50, time.Millisecond, 0},
-		{2, 0, time.Second, longestPause},
+		{2, 0, time.Second, maxPause},
 	} {
 		var g groupCommit
 		g.synced(c.released, c.arrived, c.took)

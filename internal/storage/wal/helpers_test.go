@@ -117,8 +117,8 @@ func extents(tb testing.TB, fs vfs.FS) []extent {
 	if err != nil {
 		tb.Fatalf("walkLog() failed: %v", err)
 	}
-	if w.damage != nil {
-		tb.Fatalf("walkLog() found corruption: %v", w.damage)
+	if w.corruption != nil {
+		tb.Fatalf("walkLog() found corruption: %v", w.corruption)
 	}
 	for _, s := range w.kept {
 		f, err := fs.Open(s.name)

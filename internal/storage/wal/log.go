@@ -26,13 +26,13 @@ type Log struct {
 	mu sync.Mutex // held only briefly, and never during I/O
 
 	// The queue of records waiting to be written, and its statistics. Guarded by mu.
-	pos         uint64   // position of the last Append
-	open        *batch   // the batch being filled, or nil
-	ready       []*batch // sealed batches waiting for a writer, oldest first
-	free        []*batch // written batches kept for reuse
-	queued      int64    // bytes of records appended but not yet written
+	pos         uint64         // position of the last Append
+	open        *recordBatch   // the batch being filled, or nil
+	ready       []*recordBatch // sealed batches waiting for a writer, oldest first
+	free        []*recordBatch // written batches kept for reuse
+	queued      int64          // bytes of records appended but not yet written
 	busy        uint64
-	refused     uint64
+	rejected    uint64
 	records     uint64
 	recordBytes uint64
 
@@ -69,9 +69,9 @@ type Log struct {
 	// that a timer that fires late can tell that its sync has finished.
 	syncNumber uint64
 
-	syncMu  sync.Mutex // held while writing, syncing and reporting durability
-	writeMu sync.Mutex // held while dequeuing and writing batches, to keep them in order
-	batches []*batch   // batches being written; guarded by writeMu
+	syncMu  sync.Mutex     // held while writing, syncing and reporting durability
+	writeMu sync.Mutex     // held while dequeuing and writing batches, to keep them in order
+	batches []*recordBatch // batches being written; guarded by writeMu
 
 	truncateMu    sync.Mutex // serializes truncations
 	indexMu       sync.Mutex // guards lowWatermarks and every segment's indexes
@@ -80,7 +80,7 @@ type Log struct {
 	appended    atomic.Uint64 // mirrors pos
 	written     atomic.Uint64 // everything up to this position has been passed to the operating system
 	durable     atomic.Uint64 // everything up to this position is durable
-	took        atomic.Int64  // see SyncTime; in nanoseconds, updated with syncMu held
+	syncTime    atomic.Int64  // see SyncTime; in nanoseconds, updated with syncMu held
 	writeWatch  stopwatch     // runs while a batch is written
 	syncWatch   stopwatch     // runs during an fsync
 	count       counters
@@ -124,7 +124,7 @@ func Open(o Options, replay func(Record) error) (*Log, error) {
 	}
 	l := &Log{
 		o:           o,
-		free:        make([]*batch, 0, 4),
+		free:        make([]*recordBatch, 0, 4),
 		zeros:       make([]byte, min(zeroChunkBytes, o.SegmentBytes)),
 		wake:        make(chan struct{}, 1),
 		prepareWake: make(chan struct{}, 1),
@@ -163,7 +163,7 @@ func (l *Log) WrittenPos() uint64 { return l.written.Load() }
 func (l *Log) DurablePos() uint64 { return l.durable.Load() }
 
 // SyncTime returns a moving average of the sync duration.
-func (l *Log) SyncTime() time.Duration { return time.Duration(l.took.Load()) }
+func (l *Log) SyncTime() time.Duration { return time.Duration(l.syncTime.Load()) }
 
 // NotifyDurable arranges for fn to be called once everything up to pos is durable. If pos is
 // already durable, fn is called immediately in the caller's goroutine. Otherwise NotifyDurable
@@ -196,13 +196,13 @@ func (l *Log) awaitDurable(ctx context.Context, pos uint64) error {
 	case <-reached:
 		return nil
 	case <-l.failed:
-		return l.failureOf()
+		return l.failureErr()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (l *Log) failureOf() error {
+func (l *Log) failureErr() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.failure
@@ -234,7 +234,7 @@ func (l *Log) Close() error {
 
 	l.wakeRun()
 	l.done.Wait()
-	err := l.failureOf()
+	err := l.failureErr()
 	if first {
 		l.closeFiles()
 		invariants.Check(err != nil || l.durable.Load() == l.appended.Load(),
@@ -265,9 +265,9 @@ func (l *Log) Stats() stats.Log {
 	s.Records = l.records
 	s.RecordBytes = l.recordBytes
 	s.QueueBytes = l.queued
-	s.RefusedBusy = l.busy
+	s.RejectedBusy = l.busy
 	s.NoSpace = l.noSpace
-	s.RefusedNoSpace = l.refused
+	s.RejectedNoSpace = l.rejected
 	s.Segments = len(l.segments)
 	for i, seg := range l.segments {
 		s.DiskBytes += seg.capacity

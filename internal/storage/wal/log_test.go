@@ -107,7 +107,7 @@ func TestLog_DurablePositionsAscendAndReachTheEnd(t *testing.T) {
 	}
 }
 
-func TestLog_FlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
+func TestLog_FlushedRecordsSurviveProcessCrash(t *testing.T) {
 	for _, p := range []SyncPolicy{EverySec, Never} {
 		t.Run(p.String(), func(t *testing.T) {
 			m := vfs.NewMem()
@@ -138,8 +138,8 @@ func TestLog_FlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
 				if err != nil {
 					t.Fatalf("walkLog() failed: %v", err)
 				}
-				if w.damage != nil {
-					t.Fatalf("walkLog() found corruption: %v", w.damage)
+				if w.corruption != nil {
+					t.Fatalf("walkLog() found corruption: %v", w.corruption)
 				}
 				if got := w.report().Records; got != uint64(len(want)) {
 					t.Fatalf("%d records on disk after the flush, want %d", got, len(want))
@@ -166,7 +166,7 @@ func TestEverySec_SyncsWithinASecondAndAHalf(t *testing.T) {
 	})
 }
 
-func TestLog_NeverSyncsOnlyWhenAsked(t *testing.T) {
+func TestLog_PolicyNeverSyncsOnlyOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := mustOpen(t, small(vfs.NewMem(), Never))
 		pos := mustAppend(t, l, rec(1, 1, 10))
@@ -212,7 +212,7 @@ func TestNotifyDurable_CallsEachWaiterOnce(t *testing.T) {
 	}
 }
 
-func TestSync_EndsWithItsContext(t *testing.T) {
+func TestSync_ReturnsWhenContextIsCanceled(t *testing.T) {
 	release := make(chan struct{})
 	stall := func(op vfs.Op) error {
 		if op.Kind == vfs.OpWrite && op.Len < headerBytes && op.Off >= headerBytes {
@@ -231,7 +231,7 @@ func TestSync_EndsWithItsContext(t *testing.T) {
 	mustClose(t, l)
 }
 
-func TestAppend_RefusesWhatDoesNotFit(t *testing.T) {
+func TestAppend_RejectsOversizedAndInvalidRecords(t *testing.T) {
 	o := small(vfs.NewMem(), Never)
 	l, _ := mustOpen(t, o)
 	if _, err := l.Append(rec(1, 1, int(o.MaxRecordBytes)+1)); !errors.Is(err, ErrTooLarge) {
@@ -262,7 +262,7 @@ func TestAppend_RefusesWhatDoesNotFit(t *testing.T) {
 
 // A record that another node has already accepted must be appended and replayed regardless of this
 // node's size limits.
-func TestAppend_RecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
+func TestAppend_RecordLargerThanASegmentIsAcceptedAndReplayed(t *testing.T) {
 	for _, p := range policies {
 		o := small(vfs.NewMem(), p)
 		l, _ := mustOpen(t, o)
@@ -283,7 +283,7 @@ func TestAppend_RecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
 
 // AppendReserved may exceed the queue limit by extraRecords records, so that a caller that runs
 // many Raft groups does not immediately have to wait for the disk.
-func TestAppend_FullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
+func TestAppend_ReservedRecordsMayExceedQueueLimit(t *testing.T) {
 	o := small(vfs.NewMem(), Always)
 	o.QueueBytes = 4 << 10
 	o.SegmentBytes = 64 << 10
@@ -310,7 +310,7 @@ func TestAppend_FullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
 	}
 }
 
-func TestAppend_FullQueueIsBusyAndNothingIsHalfAppended(t *testing.T) {
+func TestAppend_FullQueueReturnsErrBusyAndAppendsNothing(t *testing.T) {
 	o := small(vfs.NewMem(), Never)
 	o.QueueBytes = 4 << 10
 	l, _ := mustOpen(t, o)
@@ -409,7 +409,7 @@ func TestLog_SegmentSizeMayChangeBetweenRuns(t *testing.T) {
 	mustClose(t, l)
 }
 
-func TestLog_OptionsThatCannotWorkAreRefused(t *testing.T) {
+func TestLog_InvalidOptionsAreRejected(t *testing.T) {
 	for i, o := range []Options{
 		{}, {FS: vfs.NewMem()}, {FS: vfs.NewMem(), Dir: "/x", Policy: 9},
 		{FS: vfs.NewMem(), Dir: "/x", MaxRecordBytes: FormatRecordBytes + 1},

@@ -56,7 +56,7 @@ func (l *Log) prepare() {
 			continue
 		}
 		var retry <-chan time.Time
-		if l.lacksSpace() {
+		if l.outOfSpace() {
 			retry = time.After(spaceRetry)
 		}
 		select {
@@ -81,7 +81,7 @@ func (l *Log) stopping() bool {
 	}
 }
 
-func (l *Log) lacksSpace() bool {
+func (l *Log) outOfSpace() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.noSpace
@@ -109,15 +109,15 @@ func (l *Log) needsSegment() bool {
 	if l.closing {
 		return false
 	}
-	most := l.o.aheadBytes
-	want := max(l.o.SegmentBytes/2, min(l.sinceOpen, most-l.o.SegmentBytes))
+	limit := l.o.aheadBytes
+	want := max(l.o.SegmentBytes/2, min(l.sinceOpen, limit-l.o.SegmentBytes))
 	switch {
 	case l.wantMore, l.wantBytes > l.o.SegmentBytes: // no prepared segment is large enough
 		return true
 	case l.diskIsTight:
 		return l.mustHaveSegment()
 	case l.wantBytes > 0:
-		want = most
+		want = limit
 	}
 	return l.ahead() < want
 }
@@ -137,7 +137,7 @@ func (l *Log) mustHaveSegment() bool { return l.wantBytes > 0 || l.ahead() < l.o
 // again.
 func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	var s *segment
-	if err = l.spare(size); err == nil {
+	if err = l.checkSpare(size); err == nil {
 		s, err = createSegment(l.o.FS, l.o.Dir, number, size, l.o.Clock())
 	}
 	if err == nil {
@@ -187,7 +187,7 @@ func (l *Log) bypassCache(f vfs.File) {
 
 // checkSpare returns an error if creating a segment of the given size would leave less than
 // Options.SpareBytes free on the disk.
-func (l *Log) spare(size int64) error {
+func (l *Log) checkSpare(size int64) error {
 	if l.o.SpareBytes == nil {
 		return nil
 	}

@@ -111,7 +111,7 @@ func (r *reader) batchAt(id identity, off int64) (b []byte, c commit, err error)
 }
 
 // A remainder summarizes the bytes that follow a segment's last usable batch.
-type rest struct {
+type remainder struct {
 	dirtyFrom, dirtyTo int64  // range of the non-zero bytes; empty if there are none
 	batches            int    // number of valid batches
 	synced             uint64 // newest batch that any of these batches confirms as durable
@@ -119,8 +119,8 @@ type rest struct {
 }
 
 // remainderFrom searches the file from offset off to its end for non-zero bytes and valid batches.
-func (r *reader) restFrom(id identity, off int64) (rest, error) {
-	out := rest{dirtyFrom: off, dirtyTo: off}
+func (r *reader) remainderFrom(id identity, off int64) (remainder, error) {
+	out := remainder{dirtyFrom: off, dirtyTo: off}
 	zeros := make([]byte, headerBytes)
 	for at := off; at < r.size; {
 		b, err := r.view(at, at, headerBytes)
@@ -144,7 +144,7 @@ func (r *reader) restFrom(id identity, off int64) (rest, error) {
 // commitsIn looks for commit records at each multiple of recordAlign in the block at offset off,
 // and adds the batches that pass verification to out. It ignores batches that would begin before
 // offset watermark.
-func (r *reader) commitsIn(id identity, watermark, off int64, out *rest) error {
+func (r *reader) commitsIn(id identity, watermark, off int64, out *remainder) error {
 	for at := off; at < min(off+headerBytes, r.size); at += recordAlign {
 		h, err := r.view(at, at, commitBytes)
 		if err != nil {

@@ -21,10 +21,10 @@ func (l *Log) load(replay func(Record) error) error {
 	if err != nil {
 		return err
 	}
-	if w.damage != nil {
-		return w.damage
+	if w.corruption != nil {
+		return w.corruption
 	}
-	if err := l.cut(w); err != nil {
+	if err := l.discardTorn(w); err != nil {
 		return fmt.Errorf("discard the incomplete end of the log: %w", err)
 	}
 	if len(w.kept) == 0 {
@@ -39,7 +39,7 @@ func (l *Log) load(replay func(Record) error) error {
 	if err := o.FS.SyncDir(o.Dir); err != nil {
 		return fmt.Errorf("fsync log directory: %w", err)
 	}
-	return l.mark()
+	return l.writeSyncMark()
 }
 
 // begin creates the first segment of a new log.
@@ -60,7 +60,7 @@ func (l *Log) begin() error {
 // discardTorn erases everything after the end of the log, so that stale bytes can never be mistaken
 // for new records. It starts with the newest segment and makes each step durable before taking the
 // next.
-func (l *Log) cut(w *walk) error {
+func (l *Log) discardTorn(w *walk) error {
 	fs := l.o.FS
 	dir := l.o.Dir
 	if n := w.tornBytes(); n > 0 {
@@ -75,7 +75,7 @@ func (l *Log) cut(w *walk) error {
 	}
 	// A prepared segment can be reused if it is still empty and large enough. Segment numbers must
 	// not have gaps, so remove segments from the end until only reusable ones are left.
-	unusable := func(s *found) bool { return s.rest.dirtyFrom < s.rest.dirtyTo || s.size < l.o.SegmentBytes }
+	unusable := func(s *diskSegment) bool { return s.rest.dirtyFrom < s.rest.dirtyTo || s.size < l.o.SegmentBytes }
 	for slices.ContainsFunc(w.later, unusable) {
 		newest := len(w.later) - 1
 		if err := fs.Remove(w.later[newest].name); err != nil {
@@ -89,7 +89,7 @@ func (l *Log) cut(w *walk) error {
 	if len(w.kept) == 0 {
 		return nil
 	}
-	return zeroRest(fs, w.last())
+	return zeroRemainder(fs, w.last())
 }
 
 // adopt initializes the log from the segments that the walk found. It syncs the segments that are

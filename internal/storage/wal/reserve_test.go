@@ -14,7 +14,7 @@ import (
 // This test fills a log on a full disk. Append must be rejected once only the reserve is left,
 // AppendReserved must be able to use all of the reserve, and Append must succeed again when space
 // becomes available.
-func TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
+func TestReserve_OnlyAppendReservedMayUseTheReserve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reserve = 2000
 		disk := vfs.NewMem()
@@ -60,7 +60,7 @@ func TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 
 // The disk is one byte short of the space needed for a new segment plus SpareBytes. The log must
 // not create the segment until SpareBytes is lowered by one.
-func TestReserve_SegmentIsNotMadeOfWhatIsKeptForSnapshots(t *testing.T) {
+func TestReserve_NewSegmentLeavesSpareBytesFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		o := small(disk, Always)

@@ -29,7 +29,7 @@ func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	}
 }
 
-func TestStats_CountWhatHappened(t *testing.T) {
+func TestStats_CountAppendsWritesAndSyncs(t *testing.T) {
 	l, _ := mustOpen(t, small(vfs.NewMem(), Never))
 	mustAppend(t, l, rec(1, 1, 100), rec(1, 2, 4))
 	s := l.Stats()

@@ -42,10 +42,10 @@ func (l *Log) sync(everything bool, started time.Time) error {
 			return err
 		}
 	}
-	if usual := l.took.Load(); usual == 0 {
-		l.took.Store(int64(took))
+	if usual := l.syncTime.Load(); usual == 0 {
+		l.syncTime.Store(int64(took))
 	} else {
-		l.took.Add((int64(took) - usual) / 8)
+		l.syncTime.Add((int64(took) - usual) / 8)
 	}
 	l.publish(pos, seq, took)
 	if n > 1 || !everything {

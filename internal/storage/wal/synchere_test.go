@@ -11,7 +11,7 @@ import (
 )
 
 // Records synced by SyncHere must survive a power failure, and a failed sync must stop the log.
-func TestSyncHere_MakesDurableInTheCallersGoroutine(t *testing.T) {
+func TestSyncHere_SyncsInTheCallersGoroutine(t *testing.T) {
 	disk := vfs.NewMem()
 	var fails atomic.Bool
 	fs := vfs.Inject(disk, func(op vfs.Op) error {

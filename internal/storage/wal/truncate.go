@@ -121,7 +121,7 @@ func (l *Log) TruncateBefore(pos uint64) (removed int, err error) {
 	defer l.truncateMu.Unlock()
 	for {
 		s := l.oldest()
-		if s == nil || l.reaches(s, pos) || l.pinned() {
+		if s == nil || l.hasRecordsAfter(s, pos) || l.pinned() {
 			return removed, nil
 		}
 		if err := l.o.FS.Remove(s.name); err != nil && !isNotExist(err) {
@@ -138,7 +138,7 @@ func (l *Log) TruncateBefore(pos uint64) (removed int, err error) {
 }
 
 // hasRecordsAfter reports whether s contains a record that was appended after pos.
-func (l *Log) reaches(s *segment, pos uint64) bool {
+func (l *Log) hasRecordsAfter(s *segment, pos uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return s.lastPos > pos

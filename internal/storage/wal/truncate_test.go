@@ -69,7 +69,7 @@ func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 // A snapshot may cover records that are not yet durable in the log. Their segment must be kept
 // until the next segment contains a durable batch. Otherwise a power failure could leave a log
 // without a valid first batch.
-func TestTruncate_KeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
+func TestTruncate_KeepsSegmentUntilNextHasDurableBatch(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Never))
 	index := uint64(0)
@@ -83,14 +83,14 @@ func TestTruncate_KeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
 	if n, err := l.Truncate(); n != 0 || err != nil {
 		t.Fatalf("Truncate() = %d, %v before the second segment was durable, want 0, nil", n, err)
 	}
-	if _, err := openDamaged(t, m.CrashClone(nil)); err != nil {
+	if _, err := tryOpen(t, m.CrashClone(nil)); err != nil {
 		t.Fatal(err)
 	}
 	mustSync(t, l)
 	if n, err := l.Truncate(); n != 1 || err != nil {
 		t.Fatalf("Truncate() = %d, %v after Sync, want 1, nil", n, err)
 	}
-	if _, err := openDamaged(t, m.CrashClone(nil)); err != nil {
+	if _, err := tryOpen(t, m.CrashClone(nil)); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, l)
@@ -98,7 +98,7 @@ func TestTruncate_KeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
 
 // Low watermarks do not protect records with index 0. TruncateBefore must keep the segment that
 // contains such a record if it was appended after the given position.
-func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
+func TestTruncateBefore_KeepsLaterRecords(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Always))
 	index := uint64(0)
@@ -170,7 +170,7 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 	}
 }
 
-func TestGroupIndexes_AreAMap(t *testing.T) {
+func TestGroupIndexes_BehaveLikeAMap(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var g, lowWatermarks groupIndexes
 		model := map[uint32]uint64{}

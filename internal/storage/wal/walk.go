@@ -23,18 +23,18 @@ type walk struct {
 	dir string
 	r   reader
 
-	kept     []*found      // segments up to and including the one where the log ends
-	later    []*found      // subsequent segments that have a valid header
-	unread   []string      // base names of the first unreadable segment and its successors
-	leftover []string      // base names of leftover temporary files
-	next     uint64        // E, the number of the next batch
-	marked   bool          // whether the last batch is a sync mark
-	synced   uint64        // newest batch confirmed durable by a readable batch
-	damage   *CorruptError // nil if the log is intact
+	kept       []*diskSegment // segments up to and including the one where the log ends
+	later      []*diskSegment // subsequent segments that have a valid header
+	unread     []string       // base names of the first unreadable segment and its successors
+	leftover   []string       // base names of leftover temporary files
+	next       uint64         // E, the number of the next batch
+	marked     bool           // whether the last batch is a sync mark
+	synced     uint64         // newest batch confirmed durable by a readable batch
+	corruption *CorruptError  // nil if the log is intact
 }
 
 // A diskSegment describes a segment file as the walk found it.
-type found struct {
+type diskSegment struct {
 	header
 	name     string // path
 	size     int64  // file size
@@ -44,7 +44,7 @@ type found struct {
 	firstSeq uint64 // 0 if there is no usable batch
 	lastSeq  uint64
 	indexes  indexRanges
-	rest     rest // bytes after end; set for the segments in afterEnd
+	rest     remainder // bytes after end; set for the segments in afterEnd
 }
 
 // walkLog reads the log in dir and calls visit for each record, in order. It returns an error if
@@ -59,10 +59,10 @@ func walkLog(fs vfs.FS, dir string, reserve func(bytes int64) error, visit func(
 	if err := w.readAll(numbers, visit); err != nil {
 		return nil, err
 	}
-	if err := w.lookThroughRest(); err != nil {
+	if err := w.scanRemainders(); err != nil {
 		return nil, err
 	}
-	w.judge()
+	w.classifyEnd()
 	return w, nil
 }
 
@@ -94,7 +94,7 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 		}
 		s, err := w.readSegment(number, ended, visit)
 		if bad, ok := errors.AsType[*CorruptError](err); ok {
-			w.damage = bad
+			w.corruption = bad
 			w.skip(numbers[i:])
 			return nil
 		}
@@ -117,7 +117,7 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 // cannot cause this, because segments are created and removed in order, and each step is made
 // durable before the next.
 func (w *walk) missing(number uint64, after []uint64) {
-	w.damage = &CorruptError{
+	w.corruption = &CorruptError{
 		File:   segmentName(w.dir, number),
 		Reason: fmt.Sprintf("the segment is missing, although segment %d exists", after[0]),
 	}
@@ -131,8 +131,8 @@ func (w *walk) skip(numbers []uint64) {
 }
 
 // readSegment reads the header of a segment and, unless the log has already ended, its batches.
-func (w *walk) readSegment(number uint64, ended bool, visit func(Record) error) (*found, error) {
-	s := &found{name: segmentName(w.dir, number), end: headerBytes}
+func (w *walk) readSegment(number uint64, ended bool, visit func(Record) error) (*diskSegment, error) {
+	s := &diskSegment{name: segmentName(w.dir, number), end: headerBytes}
 	f, err := w.fs.Open(s.name)
 	if err != nil {
 		return nil, fmt.Errorf("open log segment: %w", err)
@@ -157,7 +157,7 @@ func (w *walk) readSegment(number uint64, ended bool, visit func(Record) error) 
 	return s, w.readBatches(s, visit)
 }
 
-func (w *walk) readBatches(s *found, visit func(Record) error) error {
+func (w *walk) readBatches(s *diskSegment, visit func(Record) error) error {
 	for {
 		b, c, err := w.r.batchAt(s.identity, s.end)
 		if err != nil {
@@ -185,7 +185,7 @@ func (w *walk) readBatches(s *found, visit func(Record) error) error {
 }
 
 // add calls visit for each record of a verified batch and adds the record to the segment's indexes.
-func (s *found) add(records []byte, seq uint64, visit func(Record) error) error {
+func (s *diskSegment) add(records []byte, seq uint64, visit func(Record) error) error {
 	s.indexes.end = s.end
 	for len(records) > 0 {
 		r, size := decodeRecord(records)
@@ -201,20 +201,22 @@ func (s *found) add(records []byte, seq uint64, visit func(Record) error) error 
 }
 
 // last returns the segment in which the log ends. w.kept must not be empty.
-func (w *walk) last() *found { return w.kept[len(w.kept)-1] }
+func (w *walk) last() *diskSegment { return w.kept[len(w.kept)-1] }
 
 // afterEnd returns the segment in which the log ends, followed by all later segments.
-func (w *walk) afterEnd() []*found { return slices.Concat(w.kept[max(0, len(w.kept)-1):], w.later) }
+func (w *walk) afterEnd() []*diskSegment {
+	return slices.Concat(w.kept[max(0, len(w.kept)-1):], w.later)
+}
 
 // scanRemainders searches everything after the end of the log for non-zero bytes and valid batches.
-func (w *walk) lookThroughRest() error {
+func (w *walk) scanRemainders() error {
 	for _, s := range w.afterEnd() {
 		f, err := w.fs.Open(s.name)
 		if err != nil {
 			return fmt.Errorf("open log segment: %w", err)
 		}
 		w.r.reset(f, s.size)
-		s.rest, err = w.r.restFrom(s.identity, s.end)
+		s.rest, err = w.r.remainderFrom(s.identity, s.end)
 		f.Close()
 		if err != nil {
 			return fmt.Errorf("read log segment %s: %w", s.name, err)
@@ -225,14 +227,14 @@ func (w *walk) lookThroughRest() error {
 
 // classifyEnd decides whether the log ends because of corruption or because a crash interrupted a
 // write. In the first case, it sets w.corruption.
-func (w *walk) judge() {
-	if w.damage != nil || len(w.kept) == 0 {
+func (w *walk) classifyEnd() {
+	if w.corruption != nil || len(w.kept) == 0 {
 		return
 	}
 	last := w.last()
-	var promised uint64
+	var confirmed uint64
 	for _, s := range w.afterEnd() {
-		promised = max(promised, s.rest.synced)
+		confirmed = max(confirmed, s.rest.synced)
 	}
 	at := &CorruptError{File: last.name, Offset: last.end}
 	if last.rest.dirtyFrom == last.rest.dirtyTo && len(w.later) > 0 {
@@ -242,11 +244,11 @@ func (w *walk) judge() {
 		at.Offset = headerBytes
 	}
 	switch {
-	case promised >= w.next:
+	case confirmed >= w.next:
 		at.Reason = fmt.Sprintf(
 			"batch %d is invalid, but later commit records show that everything up to batch %d was durable",
-			w.next, promised)
-		w.damage = at
+			w.next, confirmed)
+		w.corruption = at
 	case w.kept[0].batches == 0 && w.kept[0].number > 1:
 		// Truncation removes a segment only after the first batch of the next one is durable, so
 		// this cannot be a torn write.
@@ -254,7 +256,7 @@ func (w *walk) judge() {
 		at.Offset = headerBytes
 		at.Reason = "the first batch of the oldest segment is invalid, but it was durable when the " +
 			"previous segment was removed"
-		w.damage = at
+		w.corruption = at
 	}
 }
 

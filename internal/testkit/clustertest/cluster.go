@@ -53,8 +53,8 @@ type Options struct {
 // Timeouts for starting a cluster and for shutting down a node. They are generous because the
 // machine may be busy.
 const (
-	readyWithin = 60 * time.Second
-	stopWithin  = 30 * time.Second
+	readyTimeout = 60 * time.Second
+	stopTimeout  = 30 * time.Second
 )
 
 // A Cluster is a group of server processes and the network between them.
@@ -140,7 +140,7 @@ func newCluster(o Options) (c *Cluster, err error) {
 
 // Grow adds nodes until the cluster has the given number, and then waits for it to converge.
 func (c *Cluster) Grow(ctx context.Context, nodes int) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for len(c.Nodes()) < nodes {
 		if _, err := c.Add(ctx); err != nil {
@@ -181,7 +181,7 @@ func (c *Cluster) newNode() (*Node, error) {
 	if err := c.Network.prepare(n.Number); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(c.address(n), c.command(n)); err != nil {
+	if err := errors.Join(c.configure(n), c.listenForOrders(n)); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -191,7 +191,7 @@ func (c *Cluster) newNode() (*Node, error) {
 }
 
 // configure reserves the node's ports and builds its command-line flags.
-func (c *Cluster) address(n *Node) error {
+func (c *Cluster) configure(n *Node) error {
 	first, release, err := testports.Claim(5)
 	if err != nil {
 		return err
@@ -230,16 +230,16 @@ func (c *Cluster) join(n *Node) (err error) {
 		// connection, and namespaces already keep other processes out.
 		n.args = append(n.args, "--allow-no-auth")
 	}
-	n.reached, err = c.Network.advertise(n)
+	n.advertised, err = c.Network.advertise(n)
 	if err != nil {
 		return err
 	}
-	if n.reached != n.Peer {
-		n.args = append(n.args, "--advertise-peer-addr", n.reached)
+	if n.advertised != n.Peer {
+		n.args = append(n.args, "--advertise-peer-addr", n.advertised)
 	}
 	var seeds []string
 	for _, other := range c.Nodes() {
-		seeds = append(seeds, other.reached)
+		seeds = append(seeds, other.advertised)
 	}
 	if len(seeds) > 0 {
 		n.args = append(n.args, "--join", strings.Join(seeds, ","))

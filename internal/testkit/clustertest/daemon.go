@@ -63,7 +63,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 
 // Await polls ready until it returns nil. It gives up after a minute, or when the process exits.
 func (d *Daemon) Await(ctx context.Context, ready func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	return Poll(ctx, func() error {
 		if d.process.Ended() {

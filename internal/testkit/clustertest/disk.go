@@ -21,9 +21,9 @@ type disk struct {
 	dir     string // the mount point
 	ballast string // path of the file that fill creates
 
-	mu     sync.Mutex
-	thawer *exec.Cmd // process that will unfreeze the disk, or nil if not frozen; guarded by mu
-	melt   io.Closer // the thawer's standard input; guarded by mu
+	mu          sync.Mutex
+	thawer      *exec.Cmd // process that will unfreeze the disk, or nil if not frozen; guarded by mu
+	thawerInput io.Closer // the thawer's standard input; guarded by mu
 }
 
 // mountPrefix starts the name of every mount point. It is followed by the ID of the test process,
@@ -96,7 +96,7 @@ func (d *disk) free() error {
 // freeze makes every write and fsync block until thaw is called, the limit expires, or this process
 // dies. The automatic thaw matters because a process that is blocked on a frozen disk cannot be
 // killed.
-func (d *disk) freeze(most time.Duration) error {
+func (d *disk) freeze(limit time.Duration) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.thawer != nil {
@@ -105,7 +105,7 @@ func (d *disk) freeze(most time.Duration) error {
 	// The helper process unfreezes the disk when it times out or reaches the end of its input. The
 	// input ends when this process closes the pipe or dies.
 	thawer := exec.Command("sh", "-c", `timeout "$1" cat; fsfreeze --unfreeze "$2"`,
-		"thawer", fmt.Sprintf("%.3f", most.Seconds()), d.dir)
+		"thawer", fmt.Sprintf("%.3f", limit.Seconds()), d.dir)
 	input, err := thawer.StdinPipe()
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (d *disk) freeze(most time.Duration) error {
 		return err
 	}
 	d.thawer = thawer
-	d.melt = input
+	d.thawerInput = input
 	return command("fsfreeze", "--freeze", d.dir)
 }
 
@@ -125,7 +125,7 @@ func (d *disk) thaw() error {
 	if d.thawer == nil {
 		return nil
 	}
-	d.melt.Close()
+	d.thawerInput.Close()
 	err := d.thawer.Wait()
 	d.thawer = nil
 	return err

@@ -17,7 +17,7 @@ import (
 
 // listenForOrders opens the control socket through which n receives fault injection orders. It does
 // nothing unless Options.Faulty is set.
-func (c *Cluster) command(n *Node) error {
+func (c *Cluster) listenForOrders(n *Node) error {
 	if !c.options.Faulty {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error
 
 // ClockSkew returns a fault that shifts a node's wall clock by the given offset. Healing it
 // restores the clock.
-func ClockOff(pick Pick, during, by time.Duration) Fault {
+func ClockSkew(pick Pick, during, by time.Duration) Fault {
 	return onNode(fmt.Sprintf("clock off by %v", by), pick, during, func(n *Node) (Heal, error) {
 		correct := func(context.Context) error { return n.Order(faultfs.Orders{}) }
 		return correct, n.Order(faultfs.Orders{ClockMs: by.Milliseconds()})

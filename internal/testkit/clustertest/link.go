@@ -38,7 +38,7 @@ func (l *Link) Slow(delay time.Duration, bytesPerSecond int64) {
 // StallAbove makes a connection stall as soon as a single read exceeds the given number of bytes,
 // which simulates a network that drops large packets. The receiver does not see an error. Passing
 // zero removes the limit, but does not revive stalled connections.
-func (l *Link) Swallow(bytes int64) { l.largest.Store(bytes) }
+func (l *Link) StallAbove(bytes int64) { l.largest.Store(bytes) }
 
 // Reset closes the link's current connections. The node is free to open new ones.
 func (l *Link) Reset() {
@@ -86,11 +86,11 @@ const (
 // carry copies data in one direction, starting with first, and applies the link's faults. If s is
 // non-nil, it may duplicate and reorder the frames that follow first.
 func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
-	way := make(chan piece, maxPieces)
+	inFlight := make(chan piece, maxPieces)
 	var wg sync.WaitGroup
-	wg.Go(func() { r.deliver(to, way) })
+	wg.Go(func() { r.deliver(to, inFlight) })
 	if len(first) > 0 {
-		way <- piece{first, r.due()}
+		inFlight <- piece{first, r.due()}
 	}
 	for {
 		buf := make([]byte, pieceBytes)
@@ -107,7 +107,7 @@ func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 		for part := range slices.Chunk(buf, pieceBytes) {
 			// Split large frames, because on a throttled link the receiver would otherwise wait too
 			// long for the first byte.
-			way <- piece{part, r.due()}
+			inFlight <- piece{part, r.due()}
 		}
 		if err != nil {
 			if err != io.EOF {
@@ -116,7 +116,7 @@ func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 			break
 		}
 	}
-	close(way)
+	close(inFlight)
 	wg.Wait()
 }
 
@@ -124,9 +124,9 @@ func (r *relay) due() time.Time { return time.Now().Add(time.Duration(r.link.del
 
 // deliver writes each piece to the connection when it is due, and then closes the connection's
 // write side.
-func (r *relay) deliver(to net.Conn, way <-chan piece) {
-	for p := range way {
-		if !r.ripe(p) {
+func (r *relay) deliver(to net.Conn, inFlight <-chan piece) {
+	for p := range inFlight {
+		if !r.awaitDue(p) {
 			continue // the connection is broken, so just drain the channel
 		}
 		if _, err := to.Write(p.bytes); err != nil {
@@ -140,7 +140,7 @@ func (r *relay) deliver(to net.Conn, way <-chan piece) {
 
 // awaitDue waits until the link's delay, bandwidth limit and blocking allow p to be delivered. It
 // returns false if the connection breaks first.
-func (r *relay) ripe(p piece) bool {
+func (r *relay) awaitDue(p piece) bool {
 	pause := time.Until(p.due)
 	if rate := r.link.rate.Load(); rate > 0 {
 		pause = max(pause, 0) + time.Duration(len(p.bytes))*time.Second/time.Duration(rate)

@@ -65,7 +65,7 @@ const (
 )
 
 // helloTimeout limits how long the proxy waits for the hello.
-const helloWithin = 10 * time.Second
+const helloTimeout = 10 * time.Second
 
 // serve identifies the caller from its hello and then forwards the connection to the destination
 // node.
@@ -73,12 +73,12 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 	defer caller.Close()
 	defer context.AfterFunc(m.ctx, func() { caller.Close() })()
 	hello := make([]byte, helloPeek)
-	caller.SetReadDeadline(time.Now().Add(helloWithin))
+	caller.SetReadDeadline(time.Now().Add(helloTimeout))
 	if _, err := io.ReadFull(caller, hello); err != nil {
 		return
 	}
 	caller.SetReadDeadline(time.Time{})
-	link := m.link(m.who(hello), to.Number)
+	link := m.link(m.callerOf(hello), to.Number)
 	called, err := net.Dial("tcp", to.Peer)
 	if err != nil {
 		return
@@ -93,7 +93,7 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 
 // callerOf returns the number of the node that sent the hello, or 0 if the node is unknown or the
 // connection uses TLS.
-func (m *mesh) who(hello []byte) int {
+func (m *mesh) callerOf(hello []byte) int {
 	if string(hello[:len(helloMagic)]) != helloMagic {
 		return 0
 	}

@@ -72,7 +72,7 @@ func say(t *testing.T, conn net.Conn, text string) {
 }
 
 // receives reports whether want arrives on conn within the given time.
-func hears(conn net.Conn, want string, within time.Duration) bool {
+func receives(conn net.Conn, want string, within time.Duration) bool {
 	conn.SetReadDeadline(time.Now().Add(within))
 	got := ""
 	buf := make([]byte, 1024)
@@ -99,24 +99,24 @@ func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	two := peer(t, m, 2)
 	there := call(t, 1, two)
 	back := call(t, 2, one)
-	if !hears(there, "the rest", long) || !hears(back, "the rest", long) {
+	if !receives(there, "the rest", long) || !receives(back, "the rest", long) {
 		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
 	m.Block(1, 2)
 	say(t, there, "held")
 	say(t, back, "passes")
-	if !hears(back, "passes", long) {
+	if !receives(back, "passes", long) {
 		t.Error("Block(1, 2) also blocked traffic from node 2 to node 1")
 	}
-	if hears(there, "held", short) {
+	if receives(there, "held", short) {
 		t.Error("data was delivered over a blocked link")
 	}
 	late := call(t, 1, two)
-	if hears(late, "the rest", short) {
+	if receives(late, "the rest", short) {
 		t.Error("data on a new connection was delivered over a blocked link")
 	}
 	m.Unblock(1, 2)
-	if !hears(there, "held", long) || !hears(late, "the rest", long) {
+	if !receives(there, "held", long) || !receives(late, "the rest", long) {
 		t.Error("the held data did not arrive after Unblock")
 	}
 }
@@ -129,7 +129,7 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	two := peer(t, m, 2)
 	there := call(t, 1, two)
 	back := call(t, 2, one)
-	if !hears(there, "the rest", long) || !hears(back, "the rest", long) {
+	if !receives(there, "the rest", long) || !receives(back, "the rest", long) {
 		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
 	m.link(1, 2).Reset()
@@ -138,7 +138,7 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 		t.Errorf("Read after Reset returned %v, want a closed connection", err)
 	}
 	say(t, back, "passes")
-	if !hears(back, "passes", long) || !hears(call(t, 1, two), "the rest", long) {
+	if !receives(back, "passes", long) || !receives(call(t, 1, two), "the rest", long) {
 		t.Error("Reset broke the other direction or a new connection")
 	}
 }
@@ -149,13 +149,13 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 	defer m.close()
 	peer(t, m, 1)
 	conn := call(t, 1, peer(t, m, 2))
-	if !hears(conn, "the rest", long) {
+	if !receives(conn, "the rest", long) {
 		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
 	timed := func(text string) time.Duration {
 		began := time.Now()
 		say(t, conn, text)
-		if !hears(conn, text[len(text)-8:], long) {
+		if !receives(conn, text[len(text)-8:], long) {
 			t.Fatal("the data did not arrive over a slow link")
 		}
 		return time.Since(began)
@@ -184,7 +184,7 @@ func TestMesh_ForwardsTheEndOfAStream(t *testing.T) {
 	}
 }
 
-func TestMesh_CloseEndsAllGoroutines(t *testing.T) {
+func TestMesh_CloseStopsAllGoroutines(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	to := peer(t, m, 2)

@@ -96,11 +96,11 @@ func (n *namespaces) prepare(node int) error {
 	)
 }
 
-func (n *namespaces) Block(from, to int) error   { return n.neighbour(from, to, nowhere) }
-func (n *namespaces) Unblock(from, to int) error { return n.neighbour(from, to, n.hardware(to)) }
+func (n *namespaces) Block(from, to int) error   { return n.neighbor(from, to, nowhere) }
+func (n *namespaces) Unblock(from, to int) error { return n.neighbor(from, to, n.hardware(to)) }
 
 // neighbor sets the hardware address that node from uses to reach node to.
-func (n *namespaces) neighbour(from, to int, hardware string) error {
+func (n *namespaces) neighbor(from, to int, hardware string) error {
 	name := n.name(from)
 	return IP("-n " + name + " neighbour replace " + n.host(to) + " lladdr " + hardware + " dev eth0 nud permanent")
 }

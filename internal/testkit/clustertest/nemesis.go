@@ -37,26 +37,26 @@ type Nemesis struct {
 }
 
 // healTimeout limits how long healing a fault may take, for example restarting a node.
-const healWithin = 120 * time.Second
+const healTimeout = 120 * time.Second
 
 // Run injects faults until ctx is done or Count is reached, and returns the number of faults
 // injected. It always heals the last fault, even if ctx is done.
-func (n Nemesis) Run(ctx context.Context, c *Cluster) (struck int, err error) {
+func (n Nemesis) Run(ctx context.Context, c *Cluster) (injected int, err error) {
 	if len(n.Faults) == 0 {
 		return 0, nil
 	}
 	rng := rand.New(rand.NewPCG(n.Seed, 0xfa17))
-	calm := cmp.Or(n.Pause, 500*time.Millisecond)
-	for n.Count == 0 || struck < n.Count {
-		if !timeutil.Sleep(ctx, around(rng, calm)) {
-			return struck, nil
+	interval := cmp.Or(n.Pause, 500*time.Millisecond)
+	for n.Count == 0 || injected < n.Count {
+		if !timeutil.Sleep(ctx, around(rng, interval)) {
+			return injected, nil
 		}
 		if err := n.injectOnce(ctx, c, n.Faults[rng.IntN(len(n.Faults))], rng); err != nil {
-			return struck, err
+			return injected, err
 		}
-		struck++
+		injected++
 	}
-	return struck, nil
+	return injected, nil
 }
 
 func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.Rand) error {
@@ -69,7 +69,7 @@ func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.
 		timeutil.Sleep(ctx, around(rng, f.For))
 	}
 	if heal != nil {
-		within, cancel := context.WithTimeout(context.WithoutCancel(ctx), healWithin)
+		within, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTimeout)
 		defer cancel()
 		err = errors.Join(err, heal(within))
 	}
@@ -114,7 +114,7 @@ func Kill(pick Pick, down time.Duration) Fault {
 func Terminate(pick Pick, down time.Duration) Fault {
 	return onNode("stop", pick, down, func(n *Node) (Heal, error) {
 		// Use a separate context, so that the end of the test does not interrupt the shutdown.
-		ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		return n.Start, n.Terminate(ctx)
 	})
@@ -141,7 +141,7 @@ func FullDisk(pick Pick, full time.Duration) Fault {
 // Options.DiskBytes.
 func StalledDisk(pick Pick, stalled time.Duration) Fault {
 	return onNode("stalled disk", pick, stalled, func(n *Node) (Heal, error) {
-		return healBy(n.ThawDisk), n.FreezeDisk(2*stalled + healWithin)
+		return healBy(n.ThawDisk), n.FreezeDisk(2*stalled + healTimeout)
 	})
 }
 
@@ -150,7 +150,7 @@ func healBy(end func() error) Heal { return func(context.Context) error { return
 
 // picked returns a fault that applies inject to the node chosen by pick.
 func picked(
-	name string, pick Pick, during time.Duration, strike func(context.Context, *Node, *rand.Rand) (Heal, error),
+	name string, pick Pick, during time.Duration, inject func(context.Context, *Node, *rand.Rand) (Heal, error),
 ) Fault {
 	return Fault{
 		Name: name,
@@ -161,19 +161,19 @@ func picked(
 				return nil, err
 			}
 			c.Event("%s: %s", name, n)
-			return strike(ctx, n, rng)
+			return inject(ctx, n, rng)
 		},
 	}
 }
 
 // repeated returns a fault that is injected and healed over and over. The faulty and healthy phases
 // both last for the duration each.
-func repeated(name string, pick Pick, during, each time.Duration, strike func(*Node) (Heal, error)) Fault {
+func repeated(name string, pick Pick, during, each time.Duration, inject func(*Node) (Heal, error)) Fault {
 	return picked(name, pick, 0, func(ctx context.Context, n *Node, _ *rand.Rand) (Heal, error) {
 		ctx, cancel := context.WithTimeout(ctx, during)
 		defer cancel()
 		for ctx.Err() == nil {
-			heal, err := strike(n)
+			heal, err := inject(n)
 			timeutil.Sleep(ctx, each)
 			if err := errors.Join(err, heal(ctx)); err != nil {
 				return nil, err
@@ -185,6 +185,6 @@ func repeated(name string, pick Pick, during, each time.Duration, strike func(*N
 }
 
 // onNode is like picked, for faults that need neither a context nor random numbers.
-func onNode(name string, pick Pick, during time.Duration, strike func(*Node) (Heal, error)) Fault {
-	return picked(name, pick, during, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) { return strike(n) })
+func onNode(name string, pick Pick, during time.Duration, inject func(*Node) (Heal, error)) Fault {
+	return picked(name, pick, during, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) { return inject(n) })
 }

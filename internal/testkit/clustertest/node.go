@@ -32,23 +32,23 @@ type Node struct {
 	Sentinel     string // discovery address; empty unless Options.Discovery is set
 	DataDir      string
 
-	cluster *Cluster
-	binary  string // path of the server binary; changes only while the node is stopped
-	reached string // peer address that is advertised to other nodes
-	dir     string // directory that holds the log file and the disk
-	disk    *disk  // nil unless Options.DiskBytes is set
-	args    []string
+	cluster    *Cluster
+	binary     string // path of the server binary; changes only while the node is stopped
+	advertised string // peer address that is advertised to other nodes
+	dir        string // directory that holds the log file and the disk
+	disk       *disk  // nil unless Options.DiskBytes is set
+	args       []string
 
 	releasePorts func()
 
 	commander *faultfs.Commander // nil unless Options.Faulty is set
 	socket    string             // path of the commander's socket
 
-	mu      sync.Mutex
-	process *Program    // current or most recent process, or nil; guarded by mu
-	asked   bool        // whether the process is expected to exit; guarded by mu
-	served  atomic.Bool // whether the node has ever been ready
-	retired atomic.Bool // whether the node was removed and must not be restarted
+	mu           sync.Mutex
+	process      *Program    // current or most recent process, or nil; guarded by mu
+	exitExpected bool        // whether the process is expected to exit; guarded by mu
+	served       atomic.Bool // whether the node has ever been ready
+	retired      atomic.Bool // whether the node was removed and must not be restarted
 }
 
 func (n *Node) String() string { return fmt.Sprintf("node %d", n.Number) }
@@ -85,7 +85,7 @@ func (n *Node) Launch() error {
 		return fmt.Errorf("%s: %w", n, err)
 	}
 	n.process = p
-	n.asked = false
+	n.exitExpected = false
 	return nil
 }
 
@@ -109,7 +109,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		if !n.Running() {
 			return Stop(fmt.Errorf("%s has exited:\n%s", n, n.Log(20)))
 		}
-		ctx, cancel := context.WithTimeout(ctx, askWithin)
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		_, err := Fetch(ctx, n.Admin+"/readyz")
 		return err
@@ -145,7 +145,7 @@ func Fetch(ctx context.Context, address string) ([]byte, error) {
 func (n *Node) current(end bool) *Program {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.asked = n.asked || end
+	n.exitExpected = n.exitExpected || end
 	return n.process
 }
 
@@ -209,7 +209,7 @@ func (n *Node) signal(s syscall.Signal) error {
 func (n *Node) unexpectedExit() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.process == nil || n.asked || !n.process.Ended() {
+	if n.process == nil || n.exitExpected || !n.process.Ended() {
 		return nil
 	}
 	return fmt.Errorf("%s exited unexpectedly: %s\n%s", n, n.process.cmd.ProcessState, n.Log(logLines))
@@ -244,8 +244,8 @@ func (n *Node) FreeDisk() error { return n.onDisk((*disk).free) }
 
 // FreezeDisk blocks all writes to the node's disk until ThawDisk is called or the limit expires. A
 // process that is blocked on the disk cannot be killed in the meantime.
-func (n *Node) FreezeDisk(most time.Duration) error {
-	return n.onDisk(func(d *disk) error { return d.freeze(most) })
+func (n *Node) FreezeDisk(limit time.Duration) error {
+	return n.onDisk(func(d *disk) error { return d.freeze(limit) })
 }
 
 // ThawDisk undoes FreezeDisk.

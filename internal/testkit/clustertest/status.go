@@ -17,7 +17,7 @@ import (
 
 // requestTimeout limits a single request to a node. It is needed because a paused node never
 // replies.
-const askWithin = time.Second
+const requestTimeout = time.Second
 
 // PartitionOf returns the partition that a key belongs to.
 func (c *Cluster) PartitionOf(key string) int {
@@ -79,8 +79,8 @@ func (c *Cluster) Status(ctx context.Context) (s wire.ClusterStatus, err error) 
 func (c *Cluster) Command(ctx context.Context, req wire.AdminRequest, reply any) error {
 	errs := errors.New("no node executed the request")
 	for _, n := range c.running() {
-		asked, cancel := context.WithTimeout(ctx, 10*askWithin)
-		err := n.Command(asked, req, reply)
+		reqCtx, cancel := context.WithTimeout(ctx, 10*requestTimeout)
+		err := n.Command(reqCtx, req, reply)
 		cancel()
 		if err == nil {
 			return nil

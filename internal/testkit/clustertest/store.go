@@ -21,7 +21,7 @@ func (c *Cluster) Client(t testing.TB) *client.Client {
 
 func openClient(t testing.TB, o client.Options) *client.Client {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), readyWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), readyTimeout)
 	defer cancel()
 	cl, err := client.Open(ctx, o)
 	if err != nil {

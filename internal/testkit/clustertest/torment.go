@@ -28,7 +28,7 @@ const artifactsEnv = "VEGADB_TEST_ARTIFACTS"
 
 // minSuccesses is the number of operations that must succeed during a Torment. With fewer, passing
 // the check would prove little.
-const enough = 100
+const minSuccesses = 100
 
 // Torment runs a workload for the given duration while the nemeses inject faults in parallel. It
 // then heals all faults, reads every key once more, and fails the test unless the recorded history
@@ -45,20 +45,20 @@ func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration
 	stores := c.stores(t, w.Clients)
 	var work sync.WaitGroup
 	work.Go(func() { w.Run(ctx, rec, func(i int) history.Store { return stores[i%len(stores)] }) })
-	struck := c.runNemeses(ctx, t, nemeses)
+	injected := c.runNemeses(ctx, t, nemeses)
 	if !slices.ContainsFunc(nemeses, func(n Nemesis) bool { return n.Count == 0 }) {
-		for succeeded(rec) < enough && timeutil.Sleep(ctx, 20*time.Millisecond) {
+		for succeeded(rec) < minSuccesses && timeutil.Sleep(ctx, 20*time.Millisecond) {
 		}
 		cancel()
 	}
 	work.Wait()
 	c.Event("the workload has finished")
-	if n := succeeded(rec); n < enough {
-		t.Errorf("clustertest: %d operations succeeded, want at least %d", n, enough)
+	if n := succeeded(rec); n < minSuccesses {
+		t.Errorf("clustertest: %d operations succeeded, want at least %d", n, minSuccesses)
 	}
 	c.ReadAll(t, rec)
 	r := c.Check(t, rec)
-	t.Logf("%d faults; %s", struck, r)
+	t.Logf("%d faults; %s", injected, r)
 	return r
 }
 
@@ -74,18 +74,18 @@ func succeeded(rec *history.Recorder) (n int) {
 // runNemeses runs the nemeses concurrently and returns the total number of faults injected.
 func (c *Cluster) runNemeses(ctx context.Context, t testing.TB, nemeses []Nemesis) int {
 	var all sync.WaitGroup
-	var struck atomic.Int64
+	var injected atomic.Int64
 	for _, n := range nemeses {
 		all.Go(func() {
 			count, err := n.Run(ctx, c)
-			struck.Add(int64(count))
+			injected.Add(int64(count))
 			if err != nil {
 				t.Errorf("clustertest: %v", err)
 			}
 		})
 	}
 	all.Wait()
-	return int(struck.Load())
+	return int(injected.Load())
 }
 
 // stores returns one history.Store for each client of a workload. Each store has its own
@@ -106,7 +106,7 @@ func (c *Cluster) stores(t testing.TB, clients int) []history.Store {
 // ReadAll reads every key in the history once more, so that the history includes the final state.
 func (c *Cluster) ReadAll(t testing.TB, rec *history.Recorder) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), healWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
 	defer cancel()
 	if unread := history.ReadAll(ctx, rec, checker.Store(c.Client(t))); unread > 0 {
 		t.Errorf("clustertest: %d keys could not be read at the end", unread)

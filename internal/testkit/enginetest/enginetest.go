@@ -195,4 +195,4 @@ func (*Client) ChargeOutput(*int, int)                                 {}
 func (*Client) ReplyMustWait(int) bool                                 { return false }
 func (*Client) AwaitBuffers(context.Context, int) bool                 { return true }
 func (*Client) CountCalls(*command.Spec, uint64, uint64, []byte, bool) {}
-func (*Client) PresentUser() *auth.User                                { return auth.Everybody() }
+func (*Client) CurrentUser() *auth.User                                { return auth.Everybody() }

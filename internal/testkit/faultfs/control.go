@@ -19,7 +19,7 @@ import (
 const Variable = "VEGADB_FAULTFS"
 
 // exchangeTimeout limits one request and its reply on the control socket.
-const askWithin = 20 * time.Second
+const exchangeTimeout = 20 * time.Second
 
 // World holds the fault-injecting file system and clocks that a server should use.
 type World struct {
@@ -36,14 +36,14 @@ func Connect(socket, root string) (World, error) {
 	if err != nil {
 		return World{}, err
 	}
-	conn, err := net.DialTimeout("unix", socket, askWithin)
+	conn, err := net.DialTimeout("unix", socket, exchangeTimeout)
 	if err != nil {
 		return World{}, fmt.Errorf("faultfs: no test is listening on the socket named by %s: %w", Variable, err)
 	}
 	r := newRules(root)
 	in := json.NewDecoder(conn)
 	out := json.NewEncoder(conn)
-	if err := obey(in, out, r); err != nil {
+	if err := serveRequest(in, out, r); err != nil {
 		return World{}, fmt.Errorf("faultfs: receive orders from %s: %w", socket, err)
 	}
 	journaled, err := openJournal(root, r.after)
@@ -51,21 +51,21 @@ func Connect(socket, root string) (World, error) {
 		return World{}, fmt.Errorf("faultfs: %w", err)
 	}
 	go func() {
-		for obey(in, out, r) == nil {
+		for serveRequest(in, out, r) == nil {
 		}
 		conn.Close()
 	}()
 	began := time.Now()
 	return World{
 		FS:      vfs.Inject(journaled, r.before),
-		Clock:   func() time.Time { return time.Now().Round(0).Add(r.clockOff()) },
+		Clock:   func() time.Time { return time.Now().Round(0).Add(r.clockOffset()) },
 		Elapsed: func() time.Duration { return time.Since(began) },
 	}, nil
 }
 
 // serveRequest handles one message from the test and replies with the current operation count. The
 // message contains new orders, or is null if the test only wants the count.
-func obey(in *json.Decoder, out *json.Encoder, r *rules) error {
+func serveRequest(in *json.Decoder, out *json.Encoder, r *rules) error {
 	var o *Orders
 	if err := in.Decode(&o); err != nil {
 		return err
@@ -119,14 +119,14 @@ func (c *Commander) greet(conn net.Conn) {
 		conn.Close()
 		return
 	}
-	c.drop()
+	c.disconnect()
 	c.conn = conn
 	c.in = json.NewDecoder(conn)
 	c.exchange(&c.orders) // fails only if the process has already exited
 }
 
 // disconnect closes the connection to the current process, if any. The caller must hold mu.
-func (c *Commander) drop() {
+func (c *Commander) disconnect() {
 	if c.conn != nil {
 		c.conn.Close()
 		c.conn = nil
@@ -142,13 +142,13 @@ func (c *Commander) exchange(o *Orders) (ops int64, err error) {
 	if c.conn == nil {
 		return 0, errNoProcess
 	}
-	c.conn.SetDeadline(time.Now().Add(askWithin))
+	c.conn.SetDeadline(time.Now().Add(exchangeTimeout))
 	err = json.NewEncoder(c.conn).Encode(o)
 	if err == nil {
 		err = c.in.Decode(&ops)
 	}
 	if err != nil {
-		c.drop()
+		c.disconnect()
 		return 0, fmt.Errorf("%w: %w", errNoProcess, err)
 	}
 	return ops, nil
@@ -175,7 +175,7 @@ func (c *Commander) Ops() (int64, error) {
 func (c *Commander) Close() error {
 	c.mu.Lock()
 	c.closed = true
-	c.drop()
+	c.disconnect()
 	c.mu.Unlock()
 	err := c.listener.Close()
 	c.running.Wait()

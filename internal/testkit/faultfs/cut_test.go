@@ -83,7 +83,7 @@ func (d *disks) file(name string) (f [2]vfs.File, ok bool) {
 
 // closeFiles closes any open handles for the given names, which are about to be replaced or
 // removed.
-func (d *disks) forget(names ...string) {
+func (d *disks) closeFiles(names ...string) {
 	for _, name := range names {
 		if f, ok := d.open[name]; ok {
 			f[0].Close()
@@ -99,7 +99,7 @@ func (d *disks) step(rng *rand.Rand) string {
 	name := filepath.Join(dir, string(rune('a'+rng.IntN(4))))
 	switch kind := rng.IntN(12); kind {
 	case 0, 1:
-		d.forget(name)
+		d.closeFiles(name)
 		d.both(func(fs vfs.FS) error {
 			f, err := fs.Create(name)
 			if err == nil {
@@ -110,11 +110,11 @@ func (d *disks) step(rng *rand.Rand) string {
 		return "create " + name
 	case 2:
 		to := filepath.Join(dir, string(rune('a'+rng.IntN(4))))
-		d.forget(name, to)
+		d.closeFiles(name, to)
 		d.both(func(fs vfs.FS) error { return fs.Rename(name, to) })
 		return "rename " + name + " to " + to
 	case 3:
-		d.forget(name)
+		d.closeFiles(name)
 		d.both(func(fs vfs.FS) error { return fs.Remove(name) })
 		return "remove " + name
 	case 4, 5:

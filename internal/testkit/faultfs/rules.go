@@ -93,21 +93,21 @@ func (r *rules) count() int64 {
 }
 
 // clockOffset returns the offset to add to the real wall clock.
-func (r *rules) clockOff() time.Duration {
+func (r *rules) clockOffset() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Duration(r.orders.ClockMs) * time.Millisecond
 }
 
 // before is called before an operation.
-func (r *rules) before(op vfs.Op) error { return r.strike(op, false) }
+func (r *rules) before(op vfs.Op) error { return r.inject(op, false) }
 
 // after is called after an operation.
-func (r *rules) after(op vfs.Op) { r.strike(op, true) }
+func (r *rules) after(op vfs.Op) { r.inject(op, true) }
 
 // inject applies the fault, if any, that the rules specify for op. Operations outside the data
 // directory are never affected.
-func (r *rules) strike(op vfs.Op, after bool) error {
+func (r *rules) inject(op vfs.Op, after bool) error {
 	within, ok := inside(r.root, op.Name)
 	if op.Kind == vfs.OpRename {
 		within, ok = inside(r.root, op.To)

@@ -101,7 +101,7 @@ func TestRules_KillHappensBeforeOrAfterTheOperation(t *testing.T) {
 	}
 }
 
-func TestRules_WallClockIsMovedAndTheMonotonicIsNot(t *testing.T) {
+func TestRules_ShiftOnlyTheWallClock(t *testing.T) {
 	c, w := connected(t, t.TempDir(), Orders{})
 	before := w.Elapsed()
 	c.Order(Orders{ClockMs: -time.Hour.Milliseconds()})

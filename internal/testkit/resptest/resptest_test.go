@@ -8,7 +8,7 @@ import (
 )
 
 // Each expected value must match its own reply and none of the other replies in the table.
-func TestMatch_TellsAllKindsOfRepliesApart(t *testing.T) {
+func TestMatch_DistinguishesAllReplyKinds(t *testing.T) {
 	cases := []struct {
 		reply string
 		want  any

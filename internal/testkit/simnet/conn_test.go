@@ -31,7 +31,7 @@ func connect(t testing.TB, n *Network) (server, caller net.Conn) {
 	return server, caller
 }
 
-func TestConnections_BehaveLikeThoseOfPackageNet(t *testing.T) {
+func TestConnections_SatisfyTheNetConnContract(t *testing.T) {
 	nettest.TestConn(t, func() (server, caller net.Conn, stop func(), err error) {
 		n := New(1)
 		server, caller = connect(t, n)

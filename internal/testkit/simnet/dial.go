@@ -46,8 +46,8 @@ func (p *Process) Dial(ctx context.Context, address string, keepAlive net.KeepAl
 		}
 	})
 	defer stop()
-	c.knock(to, 0)
-	for c.waits() {
+	c.sendSYN(to, 0)
+	for c.connecting() {
 		c.readable.Wait()
 	}
 	if c.established && !c.closed {
@@ -63,36 +63,36 @@ func (p *Process) Dial(ctx context.Context, address string, keepAlive net.KeepAl
 
 // sendSYN starts the three-way handshake and schedules a retry in case no response arrives. The
 // caller must hold Network.mu.
-func (c *conn) knock(to netip.AddrPort, try int) {
+func (c *conn) sendSYN(to netip.AddrPort, try int) {
 	n := c.host.net
 	way := route{c.host.address, to.Addr()}
 	if to.Addr().IsLoopback() {
 		way.to = c.host.address
 	}
 	n.after(n.latency(way), func() {
-		if c.waits() && !n.loses(way, 0) && !n.state(way).NoDial {
-			c.arrive(way, to)
+		if c.connecting() && !n.loses(way, 0) && !n.state(way).NoDial {
+			c.receiveSYN(way, to)
 		}
 	})
 	n.after(connectPause<<try, func() {
 		switch {
-		case !c.waits():
+		case !c.connecting():
 		case try+1 == connectTries:
 			c.fail(syscall.ETIMEDOUT)
 		default:
-			c.knock(to, try+1)
+			c.sendSYN(to, try+1)
 		}
 	})
 }
 
 // connecting reports whether the connection is still waiting for a response to its SYN. The caller
 // must hold Network.mu.
-func (c *conn) waits() bool { return !c.established && !c.gone() }
+func (c *conn) connecting() bool { return !c.established && !c.gone() }
 
 // receiveSYN handles the arrival of c's SYN at the destination machine, which either accepts or
 // refuses the connection. The SYN is dropped if the machine is off or the listener's backlog is
 // full. The caller must hold Network.mu.
-func (c *conn) arrive(way route, to netip.AddrPort) {
+func (c *conn) receiveSYN(way route, to netip.AddrPort) {
 	n := c.host.net
 	h := n.hosts[way.to]
 	if h == nil {
@@ -105,7 +105,7 @@ func (c *conn) arrive(way route, to netip.AddrPort) {
 	back := route{way.to, way.from}
 	n.after(n.latency(back), func() {
 		switch {
-		case !c.waits() || n.loses(back, 0):
+		case !c.connecting() || n.loses(back, 0):
 		case l == nil || l.closed:
 			c.fail(syscall.ECONNREFUSED)
 		default:
@@ -122,8 +122,8 @@ func (c *conn) establish(l *listener, to netip.AddrPort) {
 	c.established = true
 	other.established = true
 	c.readable.Broadcast()
-	c.watch()
-	other.watch()
+	c.startKeepAlive()
+	other.startKeepAlive()
 	c.confirm(l, 0)
 }
 

@@ -53,7 +53,7 @@ func (w *world) receive(c net.Conn, size int) time.Duration {
 }
 
 // wantSilence fails the test unless a read from c times out after the given duration.
-func (w *world) silent(c net.Conn, within time.Duration) {
+func (w *world) wantSilence(c net.Conn, within time.Duration) {
 	w.Helper()
 	c.SetReadDeadline(time.Now().Add(within))
 	if n, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -63,7 +63,7 @@ func (w *world) silent(c net.Conn, within time.Duration) {
 }
 
 // wantDuration fails the test unless got is equal to want or at most 1% longer.
-func (w *world) took(got, want time.Duration) {
+func (w *world) wantDuration(got, want time.Duration) {
 	w.Helper()
 	if got < want || got > want+want/100 {
 		w.Errorf("took %v, want %v", got, want)
@@ -72,35 +72,35 @@ func (w *world) took(got, want time.Duration) {
 
 // wantEnd reads c to the end, and checks the resulting error and how long it took to appear. A nil
 // want stands for a clean EOF.
-func (w *world) ends(c net.Conn, want error, after time.Duration) {
+func (w *world) wantEnd(c net.Conn, want error, after time.Duration) {
 	w.Helper()
 	began := time.Now()
 	if _, err := io.Copy(io.Discard, c); !errors.Is(err, want) {
 		w.Errorf("the connection ended with %v, want %v", err, want)
 	}
-	w.took(time.Since(began), after)
+	w.wantDuration(time.Since(began), after)
 }
 
-func TestFaults_BytesArriveAfterTheLatencyAtTheBandwidth(t *testing.T) {
+func TestFaults_LatencyAndBandwidthDelayDelivery(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.send(w.caller, 1)
-		w.took(w.receive(w.server, 1), time.Millisecond)
+		w.wantDuration(w.receive(w.server, 1), time.Millisecond)
 		w.net.SetPath(two, one, Path{Latency: time.Second, Bandwidth: 100_000})
 		go w.send(w.caller, 1_000_000)
-		w.took(w.receive(w.server, 1_000_000), 11*time.Second)
+		w.wantDuration(w.receive(w.server, 1_000_000), 11*time.Second)
 		w.send(w.server, 1)
-		w.took(w.receive(w.caller, 1), time.Millisecond)
+		w.wantDuration(w.receive(w.caller, 1), time.Millisecond)
 	})
 }
 
-func TestFaults_AfterACutOneWayTheBytesArriveLate(t *testing.T) {
+func TestFaults_DataArrivesLateAfterAOneWayCut(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.SetPath(two, one, Path{Latency: time.Millisecond, Cut: true})
 		w.send(w.caller, 3)
 		w.send(w.caller, 4)
 		w.send(w.server, 1)
 		w.receive(w.caller, 1)
-		w.silent(w.server, 10*time.Second)
+		w.wantSilence(w.server, 10*time.Second)
 		w.net.SetPath(two, one, Path{Latency: time.Millisecond})
 		if late := w.receive(w.server, 7); late < time.Second || late > 10*time.Second {
 			w.Errorf("the data arrived %v after the path was restored, want between 1s and 10s", late)
@@ -108,11 +108,11 @@ func TestFaults_AfterACutOneWayTheBytesArriveLate(t *testing.T) {
 	})
 }
 
-func TestFaults_LongCutBreaksTheSideThatSends(t *testing.T) {
+func TestFaults_LongCutTimesOutTheSender(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.SetPath(two, one, Path{Cut: true})
 		w.send(w.caller, 1)
-		w.ends(w.caller, syscall.ETIMEDOUT, 924600*time.Millisecond)
+		w.wantEnd(w.caller, syscall.ETIMEDOUT, 924600*time.Millisecond)
 	})
 }
 
@@ -149,16 +149,16 @@ func TestFaults_LargePacketsVanishAndSmallOnesArrive(t *testing.T) {
 		w.receive(w.server, 1000)
 		w.send(w.caller, 2000)
 		w.send(w.caller, 1) // queued behind the oversized segment
-		w.silent(w.server, time.Minute)
+		w.wantSilence(w.server, time.Minute)
 		w.net.SetPath(two, one, Path{Latency: time.Millisecond, MTU: 1500})
 		w.receive(w.server, 2001)
 	})
 }
 
-func TestFaults_SwitchedOffMachineIsFoundByKeepalive(t *testing.T) {
+func TestFaults_KeepaliveDetectsAPoweredOffMachine(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.PowerOff(one)
-		w.ends(w.caller, syscall.ETIMEDOUT, usualIdle+usualProbes*usualIdle-time.Millisecond)
+		w.wantEnd(w.caller, syscall.ETIMEDOUT, defaultIdle+defaultProbes*defaultIdle-time.Millisecond)
 		if _, err := w.server.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 			w.Errorf("Read on a powered-off machine returned %v, want net.ErrClosed", err)
 		}
@@ -171,7 +171,7 @@ func TestFaults_RestartedMachineResetsOldConnections(t *testing.T) {
 		w.send(w.caller, 1)
 		time.Sleep(time.Minute)
 		w.net.Start(one)
-		w.ends(w.caller, syscall.ECONNRESET, 42200*time.Millisecond) // at the ninth retransmission
+		w.wantEnd(w.caller, syscall.ECONNRESET, 42200*time.Millisecond) // at the ninth retransmission
 	})
 }
 
@@ -180,20 +180,20 @@ func TestFaults_KilledProcessHasItsSocketsClosed(t *testing.T) {
 		w.send(w.server, 100_000)
 		w.server.(*conn).process.Kill()
 		w.receive(w.caller, 100_000)
-		w.ends(w.caller, nil, 0)
+		w.wantEnd(w.caller, nil, 0)
 	})
 	simulate(t, func(w *world) {
 		w.send(w.caller, 1)
 		time.Sleep(time.Second)
 		w.server.(*conn).process.Kill() // with unread input
-		w.ends(w.caller, syscall.ECONNRESET, time.Millisecond)
+		w.wantEnd(w.caller, syscall.ECONNRESET, time.Millisecond)
 	})
 }
 
-func TestFaults_ClosedConnectionAnswersWithAReset(t *testing.T) {
+func TestFaults_ClosedConnectionRespondsWithAReset(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.server.Close()
-		w.ends(w.caller, nil, time.Millisecond)
+		w.wantEnd(w.caller, nil, time.Millisecond)
 		w.send(w.caller, 1)
 		time.Sleep(time.Second)
 		if _, err := w.caller.Write([]byte("x")); !errors.Is(err, syscall.ECONNRESET) {
@@ -202,10 +202,10 @@ func TestFaults_ClosedConnectionAnswersWithAReset(t *testing.T) {
 	})
 }
 
-func TestFaults_HalfAConnectionStaysOpen(t *testing.T) {
+func TestFaults_HalfClosedConnectionCanStillRead(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.caller.(*conn).CloseWrite()
-		w.ends(w.server, nil, time.Millisecond)
+		w.wantEnd(w.server, nil, time.Millisecond)
 		w.send(w.server, 5)
 		w.receive(w.caller, 5)
 		if _, err := w.caller.Write([]byte("x")); !errors.Is(err, syscall.EPIPE) {
@@ -217,8 +217,8 @@ func TestFaults_HalfAConnectionStaysOpen(t *testing.T) {
 func TestFaults_ResetBreaksBothSides(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.Reset(one, two)
-		w.ends(w.caller, syscall.ECONNRESET, 0)
-		w.ends(w.server, syscall.ECONNRESET, 0)
+		w.wantEnd(w.caller, syscall.ECONNRESET, 0)
+		w.wantEnd(w.server, syscall.ECONNRESET, 0)
 	})
 }
 
@@ -249,7 +249,7 @@ func TestDial_FailsAsInARealNetwork(t *testing.T) {
 			if !errors.Is(err, c.want) {
 				w.Errorf("Dial with %s returned %v, want %v", c.name, err, c.want)
 			}
-			w.took(time.Since(began), c.after)
+			w.wantDuration(time.Since(began), c.after)
 			if err == nil {
 				conn.Close()
 			}
@@ -281,7 +281,7 @@ func TestFaults_PortIsFreeAgainAfterClose(t *testing.T) {
 	})
 }
 
-func TestFaults_ProcessHasALimitOfSockets(t *testing.T) {
+func TestFaults_DescriptorLimitIsEnforced(t *testing.T) {
 	simulate(t, func(w *world) {
 		server := w.net.Start(one)
 		caller := w.net.Start(two)
@@ -319,7 +319,7 @@ func TestFaults_ProcessHasALimitOfSockets(t *testing.T) {
 	})
 }
 
-func TestFaults_SeedDecidesTheJitter(t *testing.T) {
+func TestFaults_SeedDeterminesTheJitter(t *testing.T) {
 	arrivals := func(seed uint64) (all []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			w := &world{T: t, net: New(seed)}

@@ -50,7 +50,7 @@ func (c *conn) close() {
 	default:
 		c.out.end()
 	}
-	c.forget()
+	c.release()
 	c.wakeAll()
 }
 
@@ -80,7 +80,7 @@ func (c *conn) fail(err error) {
 			c.host.net.after(0, c.in.advance)
 		}
 	}
-	c.forget()
+	c.release()
 	c.wakeAll()
 }
 
@@ -97,7 +97,7 @@ func (c *conn) vanish() {
 
 // release removes the connection from its host once it is broken, or closed with all of its data
 // delivered.
-func (c *conn) forget() {
+func (c *conn) release() {
 	allSent := c.peer == nil || c.out.ended
 	if c.err != nil || (c.closed && allSent) {
 		c.host.conns = slices.DeleteFunc(c.host.conns, func(other *conn) bool { return other == c })
@@ -106,25 +106,25 @@ func (c *conn) forget() {
 
 // Go's default keepalive settings.
 const (
-	usualIdle   = 15 * time.Second
-	usualProbes = 9
+	defaultIdle   = 15 * time.Second
+	defaultProbes = 9
 )
 
 // startKeepAlive fills in the default keepalive settings and schedules the first probe.
-func (c *conn) watch() {
+func (c *conn) startKeepAlive() {
 	k := &c.keepAlive
 	if !k.Enable {
 		*k = net.KeepAliveConfig{}
 	}
-	k.Idle = cmp.Or(k.Idle, usualIdle)
-	k.Interval = cmp.Or(k.Interval, usualIdle)
-	k.Count = cmp.Or(k.Count, usualProbes)
-	c.hear()
+	k.Idle = cmp.Or(k.Idle, defaultIdle)
+	k.Interval = cmp.Or(k.Interval, defaultIdle)
+	k.Count = cmp.Or(k.Count, defaultProbes)
+	c.markActive()
 	c.host.net.after(k.Idle, c.probe)
 }
 
 // markActive records that something has arrived from the peer, which restarts the keepalive timer.
-func (c *conn) hear() { c.heard, c.probes = c.host.net.now(), 0 }
+func (c *conn) markActive() { c.heard, c.probes = c.host.net.now(), 0 }
 
 // probe sends a keepalive probe if the connection has been idle for long enough, and schedules the
 // next check. It breaks the connection if the remote machine no longer recognizes it, or if too
@@ -146,7 +146,7 @@ func (c *conn) probe() {
 	case reached && (c.peer.host.off || c.peer.err != nil):
 		c.fail(syscall.ECONNRESET)
 	case reached:
-		c.hear()
+		c.markActive()
 		n.after(k.Idle, c.probe)
 	case c.probes == k.Count:
 		c.fail(syscall.ETIMEDOUT)

@@ -20,31 +20,31 @@ type Network struct {
 
 	// mu guards the fields below, as well as the state of every host, process, listener and
 	// connection.
-	mu     sync.Mutex
-	random *rand.Rand
-	hosts  map[netip.Addr]*host // machines that are powered on
-	paths  map[route]*path
-	usual  Path          // default for routes without their own Path
-	tap    func(Segment) // nil if no tap is installed
-	events *btree.BTreeG[event]
-	number uint64 // sequence number of the newest event
+	mu          sync.Mutex
+	random      *rand.Rand
+	hosts       map[netip.Addr]*host // machines that are powered on
+	paths       map[route]*path
+	defaultPath Path          // default for routes without their own Path
+	tap         func(Segment) // nil if no tap is installed
+	events      *btree.BTreeG[event]
+	number      uint64 // sequence number of the newest event
 }
 
 // defaultLatency is the latency between machines until a test sets another.
-const usualLatency = 100 * time.Microsecond
+const defaultLatency = 100 * time.Microsecond
 
 // New returns a network with no machines. The seed determines jitter and segment loss.
 func New(seed uint64) *Network {
 	n := &Network{
-		began:  time.Now(),
-		wake:   make(chan struct{}, 1),
-		stop:   make(chan struct{}),
-		ended:  make(chan struct{}),
-		random: rand.New(rand.NewPCG(seed, 0x6e6574)),
-		hosts:  map[netip.Addr]*host{},
-		paths:  map[route]*path{},
-		usual:  Path{Latency: usualLatency},
-		events: btree.NewBTreeGOptions(event.before, btree.Options{NoLocks: true}),
+		began:       time.Now(),
+		wake:        make(chan struct{}, 1),
+		stop:        make(chan struct{}),
+		ended:       make(chan struct{}),
+		random:      rand.New(rand.NewPCG(seed, 0x6e6574)),
+		hosts:       map[netip.Addr]*host{},
+		paths:       map[route]*path{},
+		defaultPath: Path{Latency: defaultLatency},
+		events:      btree.NewBTreeGOptions(event.before, btree.Options{NoLocks: true}),
 	}
 	go n.run()
 	return n
@@ -93,7 +93,7 @@ func (n *Network) run() {
 	defer func() { timer.Stop() }()
 	for {
 		timer.Stop()
-		if next, some := n.due(); some {
+		if next, some := n.runDue(); some {
 			// Create a new timer, because Reset would make the runtime scan the timers of all
 			// simulated machines.
 			timer = time.NewTimer(next)
@@ -109,7 +109,7 @@ func (n *Network) run() {
 
 // runDue runs all events that are due. It returns the time until the next event, and reports
 // whether there is one.
-func (n *Network) due() (next time.Duration, some bool) {
+func (n *Network) runDue() (next time.Duration, some bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for first, ok := n.events.Min(); ok; first, ok = n.events.Min() {

@@ -41,7 +41,7 @@ func (n *Network) SetPath(from, to string, p Path) {
 func (n *Network) SetDefault(p Path) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.usual = p
+	n.defaultPath = p
 }
 
 func (n *Network) path(r route) *path {
@@ -63,7 +63,7 @@ func (n *Network) state(r route) Path {
 	case r.from == r.to:
 		return loopback
 	}
-	return n.usual
+	return n.defaultPath
 }
 
 // leave reserves bandwidth for size bytes sent now, and returns the time at which they will have

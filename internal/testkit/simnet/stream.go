@@ -12,7 +12,7 @@ const (
 
 	firstPause  = 200 * time.Millisecond // initial retransmission timeout
 	longestWait = 120 * time.Second
-	mostTries   = 16 // about 15 minutes in total, as on Linux
+	maxTries    = 16 // about 15 minutes in total, as on Linux
 )
 
 // pauseAfter returns the delay before the next retransmission. The delay doubles with each try, up
@@ -98,7 +98,7 @@ func (s *stream) advance() {
 			return
 		}
 		if s.to.host.off || (s.to.gone() && g.data != nil) {
-			s.refuse()
+			s.sendReset()
 			return
 		}
 		s.queue[0] = segment{}
@@ -116,7 +116,7 @@ func (s *stream) retransmit() {
 		return
 	}
 	s.tries++
-	if s.tries > mostTries {
+	if s.tries > maxTries {
 		s.from.fail(syscall.ETIMEDOUT)
 		return
 	}
@@ -128,7 +128,7 @@ func (s *stream) retransmit() {
 
 // sendReset responds to a segment with a reset, because the receiver no longer recognizes the
 // connection.
-func (s *stream) refuse() {
+func (s *stream) sendReset() {
 	if s.net.loses(s.back(), 0) {
 		s.retransmit()
 		return
@@ -139,10 +139,10 @@ func (s *stream) refuse() {
 
 func (s *stream) deliver(g segment) {
 	s.tap(g.data, true)
-	s.to.hear()
+	s.to.markActive()
 	if g.data == nil {
 		s.ended = true
-		s.from.forget()
+		s.from.release()
 	} else {
 		s.unread = append(s.unread, g.data)
 		s.size += len(g.data)
@@ -169,10 +169,10 @@ func (s *stream) acknowledge() {
 			s.ackTries = 0
 			s.acking = false
 			s.acked = received
-			s.from.hear()
+			s.from.markActive()
 			s.from.writable.Broadcast()
 			s.acknowledge()
-		case s.ackTries == mostTries:
+		case s.ackTries == maxTries:
 			s.from.fail(syscall.ETIMEDOUT)
 		default:
 			// The acknowledgment was lost. The sender retransmits, which triggers another one.

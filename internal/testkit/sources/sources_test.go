@@ -25,7 +25,7 @@ func TestProgram_IsTracked(t *testing.T) {
 
 // The test creates a small module whose only test tracks a command. It then runs go test after each
 // change to the command's sources and checks whether the result came from the cache.
-func TestTrack_RepeatsATestWhenItsProgramChanges(t *testing.T) {
+func TestTrack_RerunsATestWhenItsBinaryChanges(t *testing.T) {
 	module := t.TempDir()
 	write := func(name, text string) {
 		t.Helper()

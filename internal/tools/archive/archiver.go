@@ -56,8 +56,8 @@ const (
 	// maxBackoff is the longest delay between retries of a failing job.
 	maxBackoff = 5 * time.Second
 	// finalUploadTimeout limits the time spent on uploads during shutdown.
-	lastRoundTime = 2 * time.Second
-	warnEvery     = time.Minute
+	finalUploadTimeout = 2 * time.Second
+	warnEvery          = time.Minute
 	// The archive is reported as unusable once uploads have been failing for failureGrace, or once
 	// it has fallen behind by maxLag for any reason. Both are longer than a leader election.
 	failureGrace = 5 * time.Second
@@ -66,7 +66,7 @@ const (
 
 // claimTimeout limits Claim for object storage. It is shorter than a client's request timeout, so
 // that the client sees why the request failed.
-const claimTime = 4 * time.Second
+const claimTimeout = 4 * time.Second
 
 var errSlowStore = errors.New("the object store did not respond in time: check the server's " +
 	"AWS_ENDPOINT_URL, credentials and network, and try again")
@@ -153,7 +153,7 @@ func (a *Archiver) Claim(ctx context.Context, place string) error {
 	}()
 	var limit <-chan time.Time
 	if backup.IsObjectURL(place) {
-		limit = time.After(claimTime)
+		limit = time.After(claimTimeout)
 	}
 	select {
 	case err := <-result:
@@ -179,7 +179,7 @@ func (a *Archiver) Start() {
 		tick := time.Tick(uploadEvery)
 		for {
 			place, _ := a.o.Node.ArchiveSettings()
-			a.turnTo(place)
+			a.resetJobs(place)
 			if place != "" {
 				a.serve(place)
 			}
@@ -196,7 +196,7 @@ func (a *Archiver) Start() {
 // called exactly once, before the node closes.
 func (a *Archiver) Stop() {
 	close(a.stopping)
-	limit := time.AfterFunc(lastRoundTime, a.cancel)
+	limit := time.AfterFunc(finalUploadTimeout, a.cancel)
 	a.running.Wait()
 	limit.Stop()
 	a.cancel()
@@ -205,7 +205,7 @@ func (a *Archiver) Stop() {
 // resetJobs discards the job state of the previous session. If the location is unchanged, the
 // accumulated lag carries over, so that reopening a failing archive does not hide how far behind it
 // is.
-func (a *Archiver) turnTo(place string) {
+func (a *Archiver) resetJobs(place string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	open := job{since: a.o.Node.Now()}
@@ -236,14 +236,14 @@ func (a *Archiver) update(id int, change func(*job)) {
 	a.jobs[id] = j
 }
 
-func (a *Archiver) forget(id int) {
+func (a *Archiver) removeJob(id int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.jobs, id)
 }
 
 // recordResult stores the result of a job's latest pass. It logs errors at most once per warnEvery.
-func (a *Archiver) endRound(id int, err error) {
+func (a *Archiver) recordResult(id int, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}

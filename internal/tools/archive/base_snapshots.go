@@ -44,7 +44,7 @@ func (b *baseUploads) busy() bool { return b.result != nil || b.waiting != nil }
 
 // needsBase reports whether the newest records cannot be restored, because their unbroken run
 // reaches back to neither a base snapshot nor the start of the partition.
-func (u *uploader) lacksBase() bool {
+func (u *uploader) needsBase() bool {
 	return !u.startsAtBeginning && (u.bases.newest.at == 0 || u.bases.newest.file.index < u.from)
 }
 
@@ -58,7 +58,7 @@ func (u *uploader) isChildWithoutBase() bool {
 // wantsBase decides whether to upload a new base snapshot. It returns the lowest acceptable
 // snapshot index, or 0 if no snapshot is needed.
 func (u *uploader) wantsBase() (atLeast uint64) {
-	if u.lacksBase() || u.isChildWithoutBase() {
+	if u.needsBase() || u.isChildWithoutBase() {
 		return u.from
 	}
 	base := u.bases.newest
@@ -106,7 +106,7 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 		}
 		b.waiting = nil
 	}
-	if b.busy() || !leads || u.stops() || time.Since(b.endedAt) < basePause {
+	if b.busy() || !leads || u.isStopping() || time.Since(b.endedAt) < basePause {
 		return nil
 	}
 	if atLeast := u.wantsBase(); atLeast > 0 {
@@ -124,7 +124,7 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 }
 
 func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
-	if err := s.take(s.baseSemaphore); err != nil {
+	if err := s.acquire(s.baseSemaphore); err != nil {
 		return Base{}, err
 	}
 	defer func() { <-s.baseSemaphore }()

@@ -37,7 +37,7 @@ func FuzzNames_ParseOnlyTheirOwnForm(f *testing.F) {
 	})
 }
 
-func FuzzUnseal_RefusesAnyChange(f *testing.F) {
+func FuzzUnseal_RejectsAnyChange(f *testing.F) {
 	f.Add([]byte("some content"), uint(3), byte(1))
 	f.Fuzz(func(t *testing.T, content []byte, at uint, flip byte) {
 		block := s2.Encode(nil, content)
@@ -52,12 +52,12 @@ func FuzzUnseal_RefusesAnyChange(f *testing.F) {
 
 // racingFolder is a Folder that runs other just before each Put, so that another cluster can win
 // the race to claim it.
-type overtaken struct {
+type racingFolder struct {
 	backup.Folder
 	other func()
 }
 
-func (o overtaken) Put(name string, write func(io.Writer) error) error {
+func (o racingFolder) Put(name string, write func(io.Writer) error) error {
 	o.other()
 	return o.Folder.Put(name, write)
 }
@@ -68,14 +68,14 @@ func TestClaim_ConcurrentClaimsLeaveOneOwner(t *testing.T) {
 		return marker{Format: formatName, Version: 1, ClusterID: strings.Repeat(digit, clusterDigits), Partitions: 1}
 	}
 	var faster error
-	slower := claim(overtaken{dir, func() { faster = claim(dir, markerOf("a")) }}, markerOf("b"))
+	slower := claim(racingFolder{dir, func() { faster = claim(dir, markerOf("a")) }}, markerOf("b"))
 	if m, err := readMarker(dir); faster != nil || slower == nil || err != nil || m.ClusterID != markerOf("a").ClusterID {
 		t.Errorf("the faster claim returned %v and the slower one %v; readMarker() = %v, %v; want only the "+
 			"faster claim to succeed", faster, slower, m, err)
 	}
 }
 
-func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
+func TestReader_DeduplicatesOverlappingUploads(t *testing.T) {
 	s := store{backup.Local(vfs.NewMem(), "/archive")}
 	err := claim(s.root, marker{Format: formatName, Version: 1, ClusterID: strings.Repeat("a", 32), Partitions: 1})
 	for i, ends := range [][2]uint64{{0, 4}, {2, 3}, {2, 7}, {4, 6}, {6, 9}, {0, 2}} {
@@ -107,7 +107,7 @@ func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
 
 // A partition has old base snapshots at indexes 5 and 9. The one at 5 must be kept until a restore
 // can start from the one at 9, which depends on the state of other partitions.
-func TestRetention_KeepsABaseUntilTheNextOneCanServe(t *testing.T) {
+func TestRetention_KeepsABaseUntilTheNextOneIsUsable(t *testing.T) {
 	base := func(index uint64, children []int, needs ...changelog.Cursor) Base {
 		return Base{BaseSnapshot: changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: index}, Children: children}, Needs: needs}
 	}

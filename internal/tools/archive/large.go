@@ -17,10 +17,10 @@ import (
 // node at its memory limit cannot buffer the compressed data, so putLarge compresses the content
 // twice: once to measure it and once to upload it.
 func (u *uploader) putLarge(o *object, start []byte, unread *io.SectionReader) error {
-	if err := u.take(u.largeTurn); err != nil {
+	if err := u.acquire(u.largeSemaphore); err != nil {
 		return err
 	}
-	defer func() { <-u.largeTurn }()
+	defer func() { <-u.largeSemaphore }()
 	compressTo := func(out io.Writer) (int64, error) {
 		content := io.MultiReader(bytes.NewReader(start), io.NewSectionReader(unread, 0, unread.Size()))
 		return writeBlock(out, content, int64(len(start))+unread.Size())

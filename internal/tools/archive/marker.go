@@ -83,7 +83,7 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 	}
 	validPartitions := m.Partitions >= 1 && m.Partitions <= changelog.MaxPartitions
 	if err != nil || m.Format != formatName || m.ClusterID != clusters[0] || !validPartitions {
-		return m, fmt.Errorf("%s is %w", f.Name(), backup.ErrDamaged)
+		return m, fmt.Errorf("%s is %w", f.Name(), backup.ErrCorrupt)
 	}
 	return m, nil
 }

@@ -14,7 +14,7 @@ import (
 // A head records how much of one partition's log has been archived.
 type head struct {
 	Index   uint64
-	Lineage changelog.Lineage
+	Lineage changelog.TimelineHistory
 	// Complete is a time in Unix milliseconds. Every write that was acknowledged before that time
 	// has an index of at most Index.
 	Complete int64
@@ -66,7 +66,7 @@ const reportAttempts = 5
 
 // readReports downloads all reports. It returns the valid ones, plus one error for each report that
 // is corrupt.
-func (s store) readReports(ctx context.Context) (reports []*report, damaged []error, err error) {
+func (s store) readReports(ctx context.Context) (reports []*report, corrupt []error, err error) {
 	names, err := s.folder(progressDir).List()
 	if err != nil {
 		return nil, nil, err
@@ -77,7 +77,7 @@ func (s store) readReports(ctx context.Context) (reports []*report, damaged []er
 	err = forEach(ctx, len(names), func(i int) error {
 		for range reportAttempts {
 			errs[i] = s.getJSON(progressDir+"/"+names[i], &all[i])
-			if unlessDamaged(errs[i]) == nil {
+			if ignoreCorrupt(errs[i]) == nil {
 				return nil
 			}
 		}
@@ -88,10 +88,10 @@ func (s store) readReports(ctx context.Context) (reports []*report, damaged []er
 			reports = append(reports, &all[i])
 		} else if !errors.Is(errs[i], os.ErrNotExist) {
 			// A missing report is not an error, because the cluster deletes outdated reports.
-			damaged = append(damaged, errs[i])
+			corrupt = append(corrupt, errs[i])
 		}
 	}
-	return reports, damaged, err
+	return reports, corrupt, err
 }
 
 func isTemporary(name string) bool { return strings.Contains(name, ".") }

@@ -24,7 +24,7 @@ type Reader struct {
 	Ends changelog.Position // end of each partition; Cursor.Passed is not set
 	// MissingReports is set if some partition does not appear in any report. Its timeline is then
 	// unknown, so all of its objects are used.
-	LacksReports bool
+	MissingReports bool
 
 	store
 	timeline *timeline
@@ -58,11 +58,11 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 	}
 	r := &Reader{Inventory: changelog.Inventory{ClusterID: m.ClusterID, Roots: m.Partitions}, store: store{dir}}
 	// Read the reports first, so that the listings below include every object that they cover.
-	reports, damaged, err := r.readReports(ctx)
+	reports, corrupt, err := r.readReports(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r.problems = damaged
+	r.problems = corrupt
 	for _, report := range reports {
 		r.VersionOffset = max(r.VersionOffset, report.VersionOffset)
 	}
@@ -90,7 +90,7 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 		r.tracks = append(r.tracks, t)
 	}
 	// Ignore trailing empty partitions, which may come from a split on another timeline.
-	for len(r.tracks) > r.Roots && r.lacks(len(r.tracks)-1) {
+	for len(r.tracks) > r.Roots && r.isMissing(len(r.tracks)-1) {
 		r.tracks = r.tracks[:len(r.tracks)-1]
 	}
 	r.findLost()
@@ -127,9 +127,9 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 		name := stored.bases[i]
 		bases[i], problems[i] = r.getBase(partition, name)
 		if !slices.Contains(stored.snapshots, name.file) {
-			problems[i] = fmt.Errorf("%s is missing: %w", r.url(basePath(partition, name.file)), backup.ErrDamaged)
+			problems[i] = fmt.Errorf("%s is missing: %w", r.url(basePath(partition, name.file)), backup.ErrCorrupt)
 		}
-		return unlessDamaged(problems[i])
+		return ignoreCorrupt(problems[i])
 	})
 	// An unusable base snapshot is skipped, so that a restore falls back to an older one.
 	for i := range bases {
@@ -146,7 +146,7 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 	// A partition that was created by a recent split may not be in any report yet, but a root
 	// partition should be.
 	if h.Lineage == nil && partition < r.Roots {
-		r.LacksReports = true
+		r.MissingReports = true
 		r.problems = append(r.problems, fmt.Errorf("%s contains no report for partition %d",
 			r.folder(progressDir), partition))
 	}
@@ -169,8 +169,8 @@ func (r *Reader) Complete(partition int) int64 {
 	return r.tracks[partition].complete
 }
 
-func unlessDamaged(err error) error {
-	if errors.Is(err, backup.ErrDamaged) {
+func ignoreCorrupt(err error) error {
+	if errors.Is(err, backup.ErrCorrupt) {
 		return nil
 	}
 	return err
@@ -178,7 +178,7 @@ func unlessDamaged(err error) error {
 
 // removeRedundant sorts objects by range and removes those whose records are all contained in an
 // earlier object.
-func withoutRepeats(objects []object) []object {
+func removeRedundant(objects []object) []object {
 	slices.SortFunc(objects, func(a, b object) int {
 		return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(b.last, a.last))
 	})
@@ -217,7 +217,7 @@ func (r *Reader) findLost() {
 }
 
 // isMissing reports whether the archive has no objects for the partition.
-func (r *Reader) lacks(partition int) bool {
+func (r *Reader) isMissing(partition int) bool {
 	return partition >= len(r.tracks) || len(r.tracks[partition].objects)+len(r.tracks[partition].bases) == 0
 }
 
@@ -231,7 +231,7 @@ func (r *Reader) readRequests() error {
 			continue
 		}
 		var some []changelog.Request
-		if err := r.getJSON(requestsDir+"/"+name, &some); unlessDamaged(err) != nil {
+		if err := r.getJSON(requestsDir+"/"+name, &some); ignoreCorrupt(err) != nil {
 			return err
 		} else if err != nil {
 			r.problems = append(r.problems, err)
@@ -274,7 +274,7 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 		// Package undo also reads from newest to oldest, so prefetch in that direction.
 		if backward {
 			end := len(t.objects) - len(rest) + 1
-			rest = slices.Clone(t.objects[max(end-atOnce, 0):end])
+			rest = slices.Clone(t.objects[max(end-maxConcurrency, 0):end])
 			slices.Reverse(rest)
 		}
 		if err := r.readAhead(ctx, partition, rest); err != nil {
@@ -291,7 +291,7 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 // The caller must hold the track's mutex.
 func (r *Reader) readAhead(ctx context.Context, partition int, objects []object) error {
 	count := 1
-	for bytes := int64(0); count < min(len(objects), atOnce) && bytes+objects[count].bytes <= aheadBytes; count++ {
+	for bytes := int64(0); count < min(len(objects), maxConcurrency) && bytes+objects[count].bytes <= aheadBytes; count++ {
 		bytes += objects[count].bytes
 	}
 	pages := make([]changelog.Page, count)
@@ -357,7 +357,7 @@ func (r *Reader) Functions(context.Context) (payload []byte, err error) {
 		}
 		paths = newestRevision(stored)
 	}
-	err = fmt.Errorf("%s is missing: %w", r.folder(functionsDir), backup.ErrDamaged)
+	err = fmt.Errorf("%s is missing: %w", r.folder(functionsDir), backup.ErrCorrupt)
 	for i := 0; i < len(paths) && err != nil; i++ {
 		payload, err = r.get(paths[i])
 	}

@@ -24,7 +24,7 @@ type idleNode struct {
 	bases atomic.Int64
 }
 
-var firstLineage = changelog.Lineage{{Timeline: changelog.FirstTimeline}}
+var firstHistory = changelog.TimelineHistory{{Timeline: changelog.FirstTimeline}}
 
 func (*idleNode) Now() int64                        { return time.Now().UnixMilli() }
 func (n *idleNode) Ago(age time.Duration) int64     { return n.Now() - age.Milliseconds() }
@@ -45,7 +45,7 @@ func (*idleNode) Inventory() (changelog.Inventory, error) {
 }
 
 func (n *idleNode) End(context.Context, int) (changelog.End, bool, error) {
-	return changelog.End{Cursor: changelog.Cursor{Index: n.end}, Lineage: firstLineage}, true, nil
+	return changelog.End{Cursor: changelog.Cursor{Index: n.end}, Timelines: firstHistory}, true, nil
 }
 
 func (*idleNode) ReadPage(_ int, after uint64) (changelog.Page, bool, error) {

@@ -24,7 +24,7 @@ func (n clockedNode) Now() int64                             { return n.clock.No
 func (n clockedNode) Ago(age time.Duration) int64            { return n.clock.Ago(age) }
 func (clockedNode) ArchiveSettings() (string, time.Duration) { return "/archive", time.Hour }
 
-func TestRetention_DeletesNothingBecauseOfAJumpOfTheClock(t *testing.T) {
+func TestRetention_IgnoresWallClockJumps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ahead atomic.Int64
 		start := time.Now()

@@ -27,7 +27,7 @@ const (
 	// the size of the largest record.
 	maxObjectBytes = math.MaxInt32
 	// maxConcurrency is the number of storage requests that a node or a reader keeps in flight.
-	atOnce = 16
+	maxConcurrency = 16
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -59,8 +59,8 @@ func (s store) url(path string) string {
 	return dir.Path(name)
 }
 
-func (s store) damaged(path string) error {
-	return fmt.Errorf("%s is %w", s.url(path), backup.ErrDamaged)
+func (s store) errCorrupt(path string) error {
+	return fmt.Errorf("%s is %w", s.url(path), backup.ErrCorrupt)
 }
 
 // write creates an object, first creating its folder if necessary.
@@ -79,7 +79,7 @@ func (s store) open(path string) (snapshot.File, error) {
 	dir, name := s.locate(path)
 	f, err := dir.Open(name)
 	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("%s is %w: %w", s.url(path), backup.ErrDamaged, os.ErrNotExist)
+		err = fmt.Errorf("%s is %w: %w", s.url(path), backup.ErrCorrupt, os.ErrNotExist)
 	}
 	return f, err
 }
@@ -89,7 +89,7 @@ func (s store) open(path string) (snapshot.File, error) {
 func (s store) has(path string, bytes int64) (bool, error) {
 	f, err := s.open(path)
 	if err != nil {
-		return false, unlessDamaged(err)
+		return false, ignoreCorrupt(err)
 	}
 	size, err := f.Size()
 	return size >= bytes, errors.Join(err, f.Close())
@@ -134,7 +134,7 @@ func (s store) get(path string) ([]byte, error) {
 	}
 	content, ok := unseal(path, sealed)
 	if !ok {
-		return nil, s.damaged(path)
+		return nil, s.errCorrupt(path)
 	}
 	return content, nil
 }
@@ -152,14 +152,14 @@ func unseal(path string, sealed []byte) (content []byte, ok bool) {
 }
 
 // readAll reads all of f and closes it. It returns an error if f is larger than limit bytes.
-func readAll(f snapshot.File, most int64) ([]byte, error) {
+func readAll(f snapshot.File, limit int64) ([]byte, error) {
 	defer f.Close()
 	size, err := f.Size()
 	if err != nil {
 		return nil, err
 	}
-	if size > most {
-		return nil, fmt.Errorf("%s is %w: its size of %d bytes exceeds the limit", f.Name(), backup.ErrDamaged, size)
+	if size > limit {
+		return nil, fmt.Errorf("%s is %w: its size of %d bytes exceeds the limit", f.Name(), backup.ErrCorrupt, size)
 	}
 	all := make([]byte, size)
 	if _, err := io.ReadFull(io.NewSectionReader(f, 0, size), all); err != nil {
@@ -171,7 +171,7 @@ func readAll(f snapshot.File, most int64) ([]byte, error) {
 func (s store) getJSON(path string, value any) error {
 	text, err := s.get(path)
 	if err == nil && json.Unmarshal(text, value) != nil {
-		err = s.damaged(path)
+		err = s.errCorrupt(path)
 	}
 	return err
 }
@@ -183,7 +183,7 @@ func (s store) getPage(partition int, o object) (changelog.Page, error) {
 	}
 	page, err := changelog.DecodePage(content)
 	if err != nil || page.After != o.after || page.Last != o.last {
-		return changelog.Page{}, fmt.Errorf("%w, or was written by a newer version", s.damaged(o.path(partition)))
+		return changelog.Page{}, fmt.Errorf("%w, or was written by a newer version", s.errCorrupt(o.path(partition)))
 	}
 	return page, nil
 }
@@ -232,7 +232,7 @@ func (s store) listChapters(ctx context.Context, partition int, in head, chapter
 		objects[i], err = s.listChapter(partition, in, chapters[i])
 		return err
 	})
-	return withoutRepeats(slices.Concat(objects...)), err
+	return removeRedundant(slices.Concat(objects...)), err
 }
 
 func (s store) listChapter(partition int, in head, c chapter) (objects []object, err error) {
@@ -270,5 +270,5 @@ func (s store) revisions() (paths []string, err error) {
 // forEach calls do for each i in [0, count), running up to maxConcurrency calls at a time. It stops
 // at the first error.
 func forEach(ctx context.Context, count int, do func(i int) error) error {
-	return timeutil.Parallel(ctx, count, atOnce, func(_ context.Context, i int) error { return do(i) })
+	return timeutil.Parallel(ctx, count, maxConcurrency, func(_ context.Context, i int) error { return do(i) })
 }

@@ -40,7 +40,7 @@ func (s *session) ownTimeline() (own, all *timeline, reports []*report, err erro
 // round runs one survey if one is due. It checks that the archive has not forked and that every
 // partition has made progress since the last successful survey.
 func (s *surveyor) round() (done bool, err error) {
-	if !s.leads(0) || s.stops() {
+	if !s.leads(0) || s.isStopping() {
 		s.sums = nil
 		s.times = nil
 		s.healthyAt = time.Now()

@@ -65,7 +65,7 @@ func (s store) readAged(partition int, own head, horizon int64, a *aged) (err er
 			continue
 		}
 		base, err := s.getBase(partition, name)
-		if errors.Is(err, backup.ErrDamaged) {
+		if errors.Is(err, backup.ErrCorrupt) {
 			continue
 		}
 		if err != nil {

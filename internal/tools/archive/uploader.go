@@ -59,7 +59,7 @@ func (u *uploader) round() (done bool, err error) {
 	if err != nil || !mayUpload {
 		return !leads, err
 	}
-	u.end = head{end.Index, end.Lineage, u.complete, single}
+	u.end = head{end.Index, end.Timelines, u.complete, single}
 	if confirmed {
 		u.end.Complete = began
 	}
@@ -83,7 +83,7 @@ func (u *uploader) round() (done bool, err error) {
 			return false, err
 		}
 	}
-	if leads && !u.lacksBase() && time.Since(u.checkedAt) >= checkEvery {
+	if leads && !u.needsBase() && time.Since(u.checkedAt) >= checkEvery {
 		if err := u.check(); err != nil {
 			return false, err
 		}
@@ -107,7 +107,7 @@ func (u *uploader) advance() error {
 		if u.end.Index >= u.heads[u.partition].Index {
 			u.heads[u.partition] = u.end
 		}
-		if !u.lacksBase() {
+		if !u.needsBase() {
 			j.pending = u.complete
 			j.problem = ""
 			j.whole = j.reported && !u.isChildWithoutBase()
@@ -147,7 +147,7 @@ func (u *uploader) resume() error {
 			break
 		}
 	}
-	objects = withoutRepeats(objects)
+	objects = removeRedundant(objects)
 	switch n := len(objects); {
 	case n > 0 && objects[n-1].last >= base:
 		u.cursor = objects[n-1].last
@@ -179,10 +179,10 @@ func unbroken(objects []object, last uint64) (from uint64, startsAtBeginning boo
 // check verifies that every object of the newest restore point still exists. If one is missing,
 // check returns an error and resets the uploader so that the next pass starts a new base snapshot.
 func (u *uploader) check() error {
-	if err := u.take(u.turns); err != nil {
+	if err := u.acquire(u.recordSemaphore); err != nil {
 		return err
 	}
-	defer func() { <-u.turns }()
+	defer func() { <-u.recordSemaphore }()
 	began := time.Now()
 	base := u.bases.newest
 	objects, err := u.listChapters(u.ctx, u.partition, u.end, u.chapters)
@@ -307,7 +307,7 @@ func (u *uploader) markIncomplete() {
 	u.update(u.partition, func(j *job) {
 		j.whole = false
 		j.pending = 0
-		if u.lacksBase() {
+		if u.needsBase() {
 			j.problem = fmt.Sprintf(
 				"partition %d has no base snapshot for its newest records; one is being uploaded", u.partition)
 		}
@@ -320,10 +320,10 @@ type buffers struct{ page, block []byte }
 // uploadNext uploads the next object, if there are new records. It returns atEnd when the current
 // pass has nothing more to upload.
 func (u *uploader) uploadNext() (atEnd bool, err error) {
-	if err := u.take(u.turns); err != nil {
+	if err := u.acquire(u.recordSemaphore); err != nil {
 		return false, err
 	}
-	defer func() { <-u.turns }()
+	defer func() { <-u.recordSemaphore }()
 	b := u.buffers.Get().(*buffers)
 	defer func() {
 		if cap(b.page) <= 2*objectBytes {
@@ -398,18 +398,18 @@ func (u *uploader) collect(o *object, b *buffers) (unread *io.SectionReader, atE
 				unread = r.Unread
 				b.page = r.AppendHead(b.page, int(unread.Size()))
 				page.Last = r.Index
-				page.Lineage = slices.DeleteFunc(slices.Clone(page.Lineage),
+				page.Timelines = slices.DeleteFunc(slices.Clone(page.Timelines),
 					func(branch changelog.Branch) bool { return branch.From > r.Index })
 				atEnd = false
 				break
 			}
 			b.page = r.Append(b.page)
 		}
-		for _, branch := range page.Lineage {
-			start.Lineage = start.Lineage.With(branch)
+		for _, branch := range page.Timelines {
+			start.Timelines = start.Timelines.With(branch)
 		}
 		o.last = page.Last
-		o.timeline = cmp.Or(page.Lineage.At(page.Last), o.timeline)
+		o.timeline = cmp.Or(page.Timelines.At(page.Last), o.timeline)
 	}
 	start.Last = o.last
 	b.page = slices.Insert(b.page, 0, start.Append(nil)...)

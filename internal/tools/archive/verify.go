@@ -102,25 +102,25 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 	problems = slices.Concat(r.problems, r.Gaps())
 	done := backup.Progress{Of: len(r.tracks)}
 	var mu sync.Mutex // guards problems and done
-	note := func(bytes int64, err error) error {
+	account := func(bytes int64, err error) error {
 		mu.Lock()
 		defer mu.Unlock()
 		done.Bytes += bytes
 		if progress != nil {
 			progress(done)
 		}
-		if errors.Is(err, backup.ErrDamaged) {
+		if errors.Is(err, backup.ErrCorrupt) {
 			problems = append(problems, err)
 		}
-		return unlessDamaged(err)
+		return ignoreCorrupt(err)
 	}
 	for partition, t := range r.tracks {
 		err := forEach(ctx, len(t.objects), func(i int) error {
 			page, err := r.getPage(partition, t.objects[i])
-			return note(t.objects[i].bytes, cmp.Or(err, r.checkChildren(&page, t.complete)))
+			return account(t.objects[i].bytes, cmp.Or(err, r.checkChildren(&page, t.complete)))
 		})
 		for i := 0; i < len(t.bases) && err == nil; i++ {
-			err = cmp.Or(note(t.bases[i].Bytes, r.verifyBase(ctx, &t.bases[i])), ctx.Err())
+			err = cmp.Or(account(t.bases[i].Bytes, r.verifyBase(ctx, &t.bases[i])), ctx.Err())
 		}
 		if err != nil {
 			return nil, err
@@ -128,7 +128,7 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 		done.Partitions++
 	}
 	_, err = r.Functions(ctx)
-	err = note(0, err)
+	err = account(0, err)
 	return problems, err
 }
 
@@ -137,9 +137,9 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 func (r *Reader) checkChildren(page *changelog.Page, by int64) error {
 	for _, record := range page.Records {
 		overdue := by-record.Time > failureGrace.Milliseconds()
-		if child := record.Split.Into; record.Split.At != 0 && overdue && r.lacks(child) {
+		if child := record.Split.Into; record.Split.At != 0 && overdue && r.isMissing(child) {
 			return fmt.Errorf("partition %d was created by a split, but all of its objects are missing: %w",
-				child, backup.ErrDamaged)
+				child, backup.ErrCorrupt)
 		}
 	}
 	return nil
@@ -152,10 +152,10 @@ func (r *Reader) verifyBase(ctx context.Context, b *Base) error {
 	}
 	info, err := snapshot.VerifyFile(f)
 	if errors.Is(err, snapshot.ErrCorrupt) {
-		return fmt.Errorf("%s is %w: %w", f.Name(), backup.ErrDamaged, err)
+		return fmt.Errorf("%s is %w: %w", f.Name(), backup.ErrCorrupt, err)
 	}
 	if err == nil && (int(info.Group) != b.Partition+1 || info.Index != b.Index) {
-		return fmt.Errorf("%s is %w: its partition or index does not match its name", f.Name(), backup.ErrDamaged)
+		return fmt.Errorf("%s is %w: its partition or index does not match its name", f.Name(), backup.ErrCorrupt)
 	}
 	return err
 }

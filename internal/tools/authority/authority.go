@@ -142,8 +142,8 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 			return err
 		}
 		file = strings.TrimSuffix(file, ".crt")
-		inFolder := filepath.Dir(file) != "."
-		if inFolder && (filepath.Base(file) == "peers-ca" || filepath.Base(file) == "clients-ca") {
+		inSubdir := filepath.Dir(file) != "."
+		if inSubdir && (filepath.Base(file) == "peers-ca" || filepath.Base(file) == "clients-ca") {
 			return nil // a node's copy of a CA certificate
 		}
 		cert, err := parse(path)
@@ -160,7 +160,7 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 			File:    file + ".crt",
 			Hosts:   hostsOf(cert),
 			Expires: cert.NotAfter,
-			New:     cert.NotBefore.Equal(a.begin()),
+			New:     cert.NotBefore.Equal(a.notBefore()),
 		})
 		return nil
 	})
@@ -228,7 +228,7 @@ func (a *Authority) path(file string) string { return filepath.Join(a.dir, file)
 
 // notBefore returns the start of the validity period for new certificates. It is backdated by an
 // hour to allow for machines whose clocks are behind.
-func (a *Authority) begin() time.Time { return a.now.Add(-time.Hour).UTC().Truncate(time.Second) }
+func (a *Authority) notBefore() time.Time { return a.now.Add(-time.Hour).UTC().Truncate(time.Second) }
 
 // read loads a certificate from the directory. It returns an error if the key is missing or does
 // not match.
@@ -283,7 +283,7 @@ func (a *Authority) issue(file, ca string, cert *x509.Certificate) error {
 			cert.NotAfter = parent.NotAfter
 		}
 	}
-	cert.NotBefore = a.begin()
+	cert.NotBefore = a.notBefore()
 	der, err := x509.CreateCertificate(rand.Reader, cert, parent, key.Public(), signer)
 	if err != nil {
 		return err

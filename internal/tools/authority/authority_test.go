@@ -57,7 +57,7 @@ func load(t *testing.T, dir, pair, ca string) *certs.Certificates {
 
 // The server's TLS configuration must accept each certificate for its intended use and reject it
 // for any other.
-func TestAuthority_CertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
+func TestAuthority_CertificatesAreValidOnlyForTheirPurpose(t *testing.T) {
 	dir := t.TempDir()
 	a := open(t, dir, time.Now())
 	if err := errors.Join(a.Node("db1", []string{"db1.example", "10.0.0.1"}), a.Node("db2", []string{"db2.example"}), a.Client("shop")); err != nil {
@@ -100,7 +100,7 @@ func TestAuthority_CertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
 	}
 }
 
-func TestAuthority_OnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
+func TestAuthority_ReplacesOnlyExpiringOrInvalidCertificates(t *testing.T) {
 	dir := t.TempDir()
 	now := time.Now()
 	renewed := func(now time.Time, within time.Duration) (files []string) {
@@ -177,7 +177,7 @@ func TestAuthority_ACAIsNeverReplaced(t *testing.T) {
 	}
 }
 
-func TestAuthority_InvalidFolderNamesAreRefused(t *testing.T) {
+func TestAuthority_RejectsInvalidNames(t *testing.T) {
 	a := open(t, t.TempDir(), time.Now())
 	for _, name := range []string{"", "../x", "a/b", "clients", ".", "-x"} {
 		if a.Node(name, nil) == nil {

@@ -24,7 +24,7 @@ type Composer struct{ t *taker }
 func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o Options) (*Composer, error) {
 	o.Resume = false
 	t := newTaker(nil, dir, o)
-	if _, err := t.lookAtFolder(); err != nil {
+	if _, err := t.checkFolder(); err != nil {
 		return nil, err
 	}
 	t.m = t.newManifest(&client.Topology{ClusterID: clusterID})

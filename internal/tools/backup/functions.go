@@ -41,7 +41,7 @@ func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	for {
 		payload, err := function(ctx, t.db, "FUNCTION", "DUMP")
 		final := err == nil || errors.Is(err, client.ErrPermission)
-		if final || t.o.Now().Sub(begun) > t.o.RetryTimeout || !pause.Sleep(ctx, pauses) {
+		if final || t.o.Now().Sub(begun) > t.o.RetryTimeout || !pause.Sleep(ctx, retryBackoff) {
 			return payload, err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // a single entry. Other entries are emitted unchanged.
 type joiner struct {
 	path string
-	pass func(e *store.Entry) error // e is valid only during the call
+	emit func(e *store.Entry) error // e is valid only during the call
 
 	table *store.Table // scratch table; created on first use
 	key   []byte
@@ -18,9 +18,9 @@ type joiner struct {
 }
 
 // add processes the next entry or collection part.
-func (j *joiner) take(e *store.Entry) error {
+func (j *joiner) add(e *store.Entry) error {
 	if e.Part != store.NextPart {
-		if err := j.end(); err != nil {
+		if err := j.flush(); err != nil {
 			return err
 		}
 	}
@@ -28,7 +28,7 @@ func (j *joiner) take(e *store.Entry) error {
 	case types.Table().TypeOf(e.Kind) == nil:
 		return errKind(j.path, e.Kind)
 	case e.Part == store.Whole:
-		return j.pass(e)
+		return j.emit(e)
 	}
 	if j.table == nil {
 		j.table = store.New(store.Options{Stripes: 1})
@@ -39,7 +39,7 @@ func (j *joiner) take(e *store.Entry) error {
 }
 
 // flush emits the collection that is being assembled, if any.
-func (j *joiner) end() error {
+func (j *joiner) flush() error {
 	if !j.open {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (j *joiner) end() error {
 	s, h := j.table.LockKey(j.key)
 	var e store.Entry
 	s.Find(h, j.key, &e)
-	err := j.pass(&e)
+	err := j.emit(&e)
 	s.Delete(h, j.key)
 	s.Unlock()
 	j.table.Sweep(0, sweepEntries) // free the collection's memory

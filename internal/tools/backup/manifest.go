@@ -88,7 +88,7 @@ var (
 	// ErrNotEmpty is returned if the folder contains files that do not belong to a backup.
 	ErrNotEmpty = errors.New("is not empty")
 	// ErrCorrupt is returned if part of the backup is missing or has been altered.
-	ErrDamaged = errors.New("damaged")
+	ErrCorrupt = errors.New("damaged")
 	// ErrNewer is returned if the backup uses a format version that is too new to read.
 	ErrNewer = errors.New("in a newer format")
 )
@@ -118,36 +118,36 @@ func readManifest(dir Folder, name string) (*Manifest, error) {
 // parseManifest decodes and validates a manifest. It ignores unknown fields, since a later version
 // may have added some.
 func parseManifest(text []byte) (*Manifest, error) {
-	damaged := func(format string, args ...any) error {
-		return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
+	corrupt := func(format string, args ...any) error {
+		return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
 	}
 	if len(text) > maxManifest {
-		return nil, damaged("too large for a manifest")
+		return nil, corrupt("too large for a manifest")
 	}
 	m := &Manifest{}
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if err := dec.Decode(m); err != nil {
-		return nil, damaged("not a manifest: %v", err)
+		return nil, corrupt("not a manifest: %v", err)
 	}
 	switch {
 	case len(bytes.TrimSpace(text[dec.InputOffset():])) > 0:
-		return nil, damaged("unexpected data after the manifest")
+		return nil, corrupt("unexpected data after the manifest")
 	case m.Format == "vegadb-backup":
 		return nil, version.ErrDevelopmentFormat
 	case m.Format != formatName:
-		return nil, damaged("its format is %.40q, not %q", m.Format, formatName)
+		return nil, corrupt("its format is %.40q, not %q", m.Format, formatName)
 	case m.Version > formatVersion:
 		return nil, fmt.Errorf("%w: it has version %d, but this tool supports only up to version %d",
 			ErrNewer, m.Version, formatVersion)
 	case m.Version < 1, m.Partitions < 1, m.Partitions > maxPartitions:
-		return nil, damaged("invalid version %d or number of partitions %d", m.Version, m.Partitions)
+		return nil, corrupt("invalid version %d or number of partitions %d", m.Version, m.Partitions)
 	}
 	if id, err := hex.DecodeString(m.ClusterID); err != nil || len(id) != 16 {
-		return nil, damaged("%.40q is not a valid cluster ID", m.ClusterID)
+		return nil, corrupt("%.40q is not a valid cluster ID", m.ClusterID)
 	}
 	_, err := rdb.RestoreLibraries(m.Functions)
 	if err != nil && m.Functions != nil {
-		return nil, damaged("its function libraries are invalid: %v", err)
+		return nil, corrupt("its function libraries are invalid: %v", err)
 	}
 	last := -1
 	for i := range m.Files {
@@ -156,7 +156,7 @@ func parseManifest(text []byte) (*Manifest, error) {
 		inOrder := last < f.Partition && f.Partition < m.Partitions
 		validSum := err == nil && len(sum) == sha256.Size
 		if !inOrder || !validSum || f.Name != fileName(f.Partition) || f.Bytes < 0 {
-			return nil, damaged("entry %d in its file list is invalid: partition %d, %.40q", i, f.Partition, f.Name)
+			return nil, corrupt("entry %d in its file list is invalid: partition %d, %.40q", i, f.Partition, f.Name)
 		}
 		last = f.Partition
 	}
@@ -238,7 +238,7 @@ const (
 )
 
 // inspect classifies the contents of dir.
-func look(dir Folder) (state, error) {
+func inspect(dir Folder) (state, error) {
 	names, err := dir.List()
 	if err != nil {
 		return unrelatedFiles, fmt.Errorf("list %s: %w", dir, err)
@@ -268,7 +268,7 @@ type Backup struct {
 // Open reads the manifest of the backup in dir. If there is no usable backup, the error matches
 // ErrNoBackup, ErrIncomplete, ErrCorrupt or ErrNewer.
 func Open(dir Folder) (*Backup, error) {
-	st, err := look(dir)
+	st, err := inspect(dir)
 	switch {
 	case err != nil:
 		return nil, err
@@ -288,14 +288,14 @@ func Open(dir Folder) (*Backup, error) {
 	}
 	if len(m.Files) != m.Partitions {
 		return nil, fmt.Errorf("%s is %w: it lists %d files for %d partitions",
-			dir.Path(manifestName), ErrDamaged, len(m.Files), m.Partitions)
+			dir.Path(manifestName), ErrCorrupt, len(m.Files), m.Partitions)
 	}
 	return &Backup{Manifest: *m, dir: dir}, nil
 }
 
 // CheckCluster returns an error if the backup was not taken from the cluster with the given ID.
 // Restoring such a backup requires confirmation from the user.
-func (b *Backup) Fits(clusterID string) error {
+func (b *Backup) CheckCluster(clusterID string) error {
 	if b.ClusterID != clusterID {
 		return fmt.Errorf("the backup is from cluster %.8s, but this is cluster %.8s", b.ClusterID, clusterID)
 	}

@@ -21,16 +21,16 @@ const (
 	// downloaded yet. A node releases its snapshot after a minute without any request.
 	keepEvery = 15 * time.Second
 	// releaseTimeout limits the time spent releasing the snapshots of an abandoned moment.
-	releaseWithin = 2 * time.Second
+	releaseTimeout = 2 * time.Second
 )
 
 // atOneMoment calls receive, starting over with a new moment if necessary, until all files have
 // been downloaded from the same moment. If the manifest already has a token, the first attempt
 // resumes that moment.
 func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) error) (err error) {
-	for attempt := range startsMost {
+	for attempt := range maxAttempts {
 		if t.m.Token == 0 || attempt > 0 {
-			if err := t.fixMoment(ctx); err != nil {
+			if err := t.beginMoment(ctx); err != nil {
 				return err
 			}
 		}
@@ -43,13 +43,13 @@ func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) e
 		}
 		t.release(ctx)
 	}
-	return fmt.Errorf("failed after %d attempts: %w", startsMost, err)
+	return fmt.Errorf("failed after %d attempts: %w", maxAttempts, err)
 }
 
 // beginMoment asks the cluster to snapshot all partitions at a new moment, and removes any files of
 // the previous moment from the manifest.
-func (t *taker) fixMoment(ctx context.Context) error {
-	piece, err := t.newReception(0).ask(ctx, wire.BackupAll)
+func (t *taker) beginMoment(ctx context.Context) error {
+	piece, err := t.newDownload(0).request(ctx, wire.BackupAll)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (t *taker) keepingSnapshots(ctx context.Context, receive func(context.Conte
 	defer cancel()
 	keepAlive.Go(func() {
 		for timeutil.Sleep(keep, keepEvery) {
-			t.askMissing(keep, wire.BackupKeep)
+			t.notifyMissing(keep, wire.BackupKeep)
 		}
 	})
 	return receive(ctx)
@@ -85,22 +85,22 @@ func (t *taker) keepingSnapshots(ctx context.Context, receive func(context.Conte
 
 // release tells the nodes to discard the snapshots that have not been downloaded.
 func (t *taker) release(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	t.askMissing(ctx, wire.BackupEnd)
+	t.notifyMissing(ctx, wire.BackupEnd)
 }
 
 // notifyMissing sends a request with the given flags for each partition that has not been
 // downloaded yet. It ignores errors, because the partition's download will run into the same
 // problem and report it.
-func (t *taker) askMissing(ctx context.Context, flags uint8) {
+func (t *taker) notifyMissing(ctx context.Context, flags uint8) {
 	for _, partition := range t.missing() {
 		if t.m.Token == 0 || ctx.Err() != nil {
 			return
 		}
 		body := wire.BackupBody{Partition: uint32(partition), Token: t.m.Token}
 		req := wire.Request{Op: wire.OpBackup, OpFlags: flags, Body: body.Append(nil)}
-		_, _, _ = t.newReception(partition).askOnce(ctx, releaseWithin, &req)
+		_, _, _ = t.newDownload(partition).requestOnce(ctx, releaseTimeout, &req)
 	}
 }
 

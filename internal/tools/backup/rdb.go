@@ -44,25 +44,25 @@ func convert(
 	ctx context.Context, in snapshot.File, out *rdb.Writer, meta *metadata.Set, check func(*snapshot.Meta) error,
 ) error {
 	c := &rdbConverter{ctx: ctx, out: out, meta: meta}
-	c.joiner = joiner{path: in.Name(), pass: c.writeWhole}
+	c.joiner = joiner{path: in.Name(), emit: c.writeWhole}
 	defer c.joiner.close()
 	defer in.Close()
 	_, err := snapshot.LoadTracked(in, &c.position, func(s snapshot.Meta) (snapshot.Sink, error) {
-		return snapshot.Each(c.take), check(&s)
+		return snapshot.Each(c.add), check(&s)
 	})
 	if err != nil {
 		return err
 	}
-	return c.end()
+	return c.flush()
 }
 
 // add processes the next entry or collection part.
-func (c *rdbConverter) take(e *store.Entry) error {
+func (c *rdbConverter) add(e *store.Entry) error {
 	if c.ctx.Err() != nil {
 		return context.Cause(c.ctx)
 	}
 	if e.Part != store.NextPart {
-		if err := c.end(); err != nil {
+		if err := c.flush(); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ func (c *rdbConverter) take(e *store.Entry) error {
 		c.parts = c.parts[:0]
 	}
 	if c.current == nil {
-		return c.joiner.take(e)
+		return c.joiner.add(e)
 	}
 	free := maxBufferedBytes + 1 - len(c.parts)
 	c.parts = append(c.parts, e.Value[:min(len(e.Value), free)]...)
@@ -92,10 +92,10 @@ func (c *rdbConverter) write(e *store.Entry, v rdb.Value) error {
 }
 
 // flush writes the pending value, if any, now that all of its parts have been read.
-func (c *rdbConverter) end() error {
+func (c *rdbConverter) flush() error {
 	e := c.current
 	if e == nil {
-		return c.joiner.end()
+		return c.joiner.flush()
 	}
 	c.current = nil
 	var readErr error

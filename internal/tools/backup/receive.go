@@ -18,17 +18,17 @@ import (
 const (
 	// beginTimeout limits the request for the first piece, during which the node writes the
 	// partition's snapshot to disk.
-	beginWithin = 30 * time.Minute
+	beginTimeout = 30 * time.Minute
 	// pieceTimeout limits the request for each later piece, which may be delayed by the node's rate
 	// limit.
-	pieceWithin = time.Minute
+	pieceTimeout = time.Minute
 	// maxAttempts limits how many times a backup is started when leader changes keep invalidating
 	// its snapshots.
-	startsMost = 10
+	maxAttempts = 10
 )
 
 // retryBackoff bounds the delay between retries of a request. It must not be modified.
-var pauses = backoff.Bounds{First: 50 * time.Millisecond, Last: 2 * time.Second}
+var retryBackoff = backoff.Bounds{First: 50 * time.Millisecond, Last: 2 * time.Second}
 
 // errGone means that the node no longer recognizes the backup's token, because leadership has moved
 // or the node has restarted.
@@ -36,7 +36,7 @@ var errGone = errors.New("the node no longer holds the backup's snapshot")
 
 // receive downloads, stores and verifies the file for one partition.
 func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
-	r := t.newReception(partition)
+	r := t.newDownload(partition)
 	taken := t.timestamp()
 	err := t.dir.Put(fileName(partition), func(out io.Writer) error {
 		return r.run(ctx, out)
@@ -55,7 +55,7 @@ func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
 }
 
 // A download tracks the transfer of one partition's file, which the leader sends in pieces.
-type reception struct {
+type download struct {
 	t         *taker
 	partition int
 	sum       hash.Hash
@@ -67,14 +67,14 @@ type reception struct {
 
 // newDownload returns a download positioned at the start of the partition's file for the current
 // moment.
-func (t *taker) newReception(partition int) *reception {
-	return &reception{t: t, partition: partition, sum: sha256.New(), piece: wire.BackupPiece{Token: t.m.Token}}
+func (t *taker) newDownload(partition int) *download {
+	return &download{t: t, partition: partition, sum: sha256.New(), piece: wire.BackupPiece{Token: t.m.Token}}
 }
 
 // run copies the whole file to out.
-func (r *reception) run(ctx context.Context, out io.Writer) error {
+func (r *download) run(ctx context.Context, out io.Writer) error {
 	for {
-		piece, err := r.ask(ctx, 0)
+		piece, err := r.request(ctx, 0)
 		if err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func (r *reception) run(ctx context.Context, out io.Writer) error {
 		r.off += int64(len(piece.Data))
 		r.t.received(int64(len(piece.Data)))
 		if uint64(r.off) == piece.Size {
-			_, _ = r.ask(ctx, wire.BackupEnd) // best effort; the snapshot would expire anyway
+			_, _ = r.request(ctx, wire.BackupEnd) // best effort; the snapshot would expire anyway
 			return nil
 		}
 	}
@@ -106,32 +106,32 @@ func (r *reception) run(ctx context.Context, out io.Writer) error {
 
 // request sends a backup request with the given flags. It retries after temporary errors, such as a
 // failed leader or a busy node, for up to Options.RetryTimeout.
-func (r *reception) ask(ctx context.Context, flags uint8) (wire.BackupPiece, error) {
+func (r *download) request(ctx context.Context, flags uint8) (wire.BackupPiece, error) {
 	body := wire.BackupBody{Partition: uint32(r.partition), Token: r.piece.Token, Offset: uint64(r.off)}
 	if flags&wire.BackupEnd != 0 {
 		body.Offset = 0
 	}
-	within := pieceWithin
+	within := pieceTimeout
 	if r.off == 0 && flags == 0 {
-		within = beginWithin
+		within = beginTimeout
 	}
 	req := wire.Request{Op: wire.OpBackup, OpFlags: flags, Body: body.Append(nil)}
 	var pause backoff.Pause
 	begun := r.t.o.Now()
 	for {
-		piece, again, err := r.askOnce(ctx, within, &req)
+		piece, again, err := r.requestOnce(ctx, within, &req)
 		mayRetry := err != nil && again && flags&wire.BackupEnd == 0
 		if !mayRetry || r.t.o.Now().Sub(begun) > r.t.o.RetryTimeout || ctx.Err() != nil {
 			return piece, err
 		}
-		if !pause.Sleep(ctx, pauses) {
+		if !pause.Sleep(ctx, retryBackoff) {
 			return piece, context.Cause(ctx)
 		}
 	}
 }
 
 // requestOnce sends req without retrying. On failure, again reports whether a retry might succeed.
-func (r *reception) askOnce(
+func (r *download) requestOnce(
 	ctx context.Context, within time.Duration, req *wire.Request,
 ) (piece wire.BackupPiece, again bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, within)

@@ -64,10 +64,10 @@ func (t *taker) scanAll(ctx context.Context, passed *bool, read readFile) (*Mani
 
 // scan calls read with a file that fetches the partition's snapshot from its leader on demand.
 func (t *taker) scan(ctx context.Context, partition int, read readFile) (*File, error) {
-	r := t.newReception(partition)
+	r := t.newDownload(partition)
 	in, err := OpenPieces(fileName(partition), func(offset int64) ([]byte, int64, error) {
 		r.off = offset
-		piece, err := r.ask(ctx, 0)
+		piece, err := r.request(ctx, 0)
 		if err == nil {
 			r.piece = piece
 		}
@@ -80,7 +80,7 @@ func (t *taker) scan(ctx context.Context, partition int, read readFile) (*File, 
 	if err := read(ctx, in, f); err != nil {
 		return nil, err
 	}
-	_, _ = r.ask(ctx, wire.BackupEnd) // best effort; the snapshot would expire anyway
+	_, _ = r.request(ctx, wire.BackupEnd) // best effort; the snapshot would expire anyway
 	return f, nil
 }
 

@@ -96,7 +96,7 @@ func removeIncomplete(dir Folder, mayBeRunning func(begun time.Time) bool) error
 		if mayBeRunning(member.begun) {
 			continue
 		}
-		st, err := look(member.dir)
+		st, err := inspect(member.dir)
 		if err == nil && (st == incomplete || st == nothing) {
 			err = remove(member.dir)
 		}
@@ -140,7 +140,7 @@ func remove(dir Folder) error {
 		return err
 	}
 	for _, name := range names {
-		if !ours(name) {
+		if !isBackupFile(name) {
 			return fmt.Errorf("%s %w apart from the backup: it also contains %s", dir, ErrNotEmpty, name)
 		}
 	}
@@ -164,7 +164,7 @@ func remove(dir Folder) error {
 }
 
 // isBackupFile reports whether name is the name of a file that Take creates.
-func ours(name string) bool {
+func isBackupFile(name string) bool {
 	name = strings.TrimSuffix(name, tmpSuffix)
 	return name == manifestName || name == partialName ||
 		(strings.HasPrefix(name, "partition-") && strings.HasSuffix(name, ".snap"))

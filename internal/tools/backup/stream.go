@@ -70,7 +70,7 @@ func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest,
 
 func (t *taker) oneAtATime(ctx context.Context, receive receiver) error {
 	for _, partition := range t.missing() {
-		if err := t.one(ctx, partition, receive); err != nil {
+		if err := t.receiveOne(ctx, partition, receive); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,7 @@ func (t *taker) oneAtATime(ctx context.Context, receive receiver) error {
 // stream appends one partition's file to the tar archive.
 func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) (*File, error) {
 	taken := t.timestamp()
-	r := t.newReception(partition)
+	r := t.newDownload(partition)
 	out := &member{archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}, r: r}
 	err := r.run(ctx, out)
 	if err == nil {
@@ -101,7 +101,7 @@ func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) 
 type member struct {
 	archive *tar.Writer
 	header  tar.Header
-	r       *reception
+	r       *download
 	begun   bool
 }
 
@@ -134,14 +134,14 @@ func (m *member) pad() error {
 }
 
 // announced describes the file using the metadata that the node sent with its pieces.
-func (r *reception) announced() *File {
+func (r *download) announced() *File {
 	return &File{Partition: r.partition, Name: fileName(r.partition), Index: r.piece.Index, Entries: r.piece.Entries,
 		Timeline: changelog.Timeline(r.piece.Timeline), Bytes: int64(r.piece.Size)}
 }
 
 // file returns the full description of the file, including its checksum. Call it after run has
 // succeeded.
-func (r *reception) file(taken time.Time) *File {
+func (r *download) file(taken time.Time) *File {
 	f := r.announced()
 	f.SHA256 = hex.EncodeToString(r.sum.Sum(nil))
 	f.Taken = taken

@@ -59,7 +59,7 @@ func Take(ctx context.Context, db Cluster, dir Folder, o Options) (*Manifest, er
 	if err := t.begin(ctx); err != nil {
 		return nil, err
 	}
-	if err := t.atOneMoment(ctx, t.all); err != nil {
+	if err := t.atOneMoment(ctx, t.receiveAll); err != nil {
 		return nil, t.giveUp(ctx, err)
 	}
 	if err := t.addFunctions(ctx); err != nil {
@@ -104,12 +104,12 @@ type taker struct {
 // checkpointEvery is the minimum interval between writes of the partial manifest. Writing it after
 // every file would be too slow when there are many small files. After a crash, any files that it
 // does not list are downloaded again.
-const noteEvery = time.Second
+const checkpointEvery = time.Second
 
 // checkFolder classifies the destination folder, and returns an error if the backup must not be
 // written there.
-func (t *taker) lookAtFolder() (state, error) {
-	st, err := look(t.dir)
+func (t *taker) checkFolder() (state, error) {
+	st, err := inspect(t.dir)
 	switch {
 	case err != nil:
 	case st == complete:
@@ -124,7 +124,7 @@ func (t *taker) lookAtFolder() (state, error) {
 
 // begin prepares the folder and its partial manifest, for either a new or a resumed backup.
 func (t *taker) begin(ctx context.Context) error {
-	st, err := t.lookAtFolder()
+	st, err := t.checkFolder()
 	if err != nil {
 		return err
 	}
@@ -173,10 +173,10 @@ func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 }
 
 // receiveAll downloads all missing partitions in parallel.
-func (t *taker) all(ctx context.Context) error {
+func (t *taker) receiveAll(ctx context.Context) error {
 	missing := t.missing()
 	return timeutil.Parallel(ctx, len(missing), t.o.Parallel, func(ctx context.Context, i int) error {
-		return t.one(ctx, missing[i], t.receive)
+		return t.receiveOne(ctx, missing[i], t.receive)
 	})
 }
 
@@ -210,7 +210,7 @@ func (t *taker) undo() error {
 }
 
 // receiveOne downloads one partition and adds its file to the manifest.
-func (t *taker) one(ctx context.Context, partition int, receive receiver) error {
+func (t *taker) receiveOne(ctx context.Context, partition int, receive receiver) error {
 	f, err := receive(ctx, partition)
 	if err != nil {
 		return fmt.Errorf("partition %d: %w", partition, err)
@@ -219,9 +219,9 @@ func (t *taker) one(ctx context.Context, partition int, receive receiver) error 
 	defer t.mu.Unlock()
 	t.m.add(*f)
 	t.progress.Partitions++
-	t.tell()
+	t.reportProgress()
 	now := t.o.Now()
-	if t.dir == nil || now.Sub(t.written) < noteEvery {
+	if t.dir == nil || now.Sub(t.written) < checkpointEvery {
 		return nil
 	}
 	t.written = now
@@ -233,11 +233,11 @@ func (t *taker) received(n int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.progress.Bytes += n
-	t.tell()
+	t.reportProgress()
 }
 
 // reportProgress calls Options.Progress. The caller must hold mu.
-func (t *taker) tell() {
+func (t *taker) reportProgress() {
 	if t.o.Progress != nil {
 		t.o.Progress(t.progress)
 	}

@@ -20,7 +20,7 @@ import (
 // may be nil.
 func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems []error, err error) {
 	done := Progress{Of: b.Partitions}
-	tell := func(n int64) {
+	report := func(n int64) {
 		done.Bytes += n
 		if progress != nil {
 			progress(done)
@@ -28,7 +28,7 @@ func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems 
 	}
 	for i := range b.Files {
 		f := &b.Files[i]
-		err := checkFile(ctx, b.dir, &b.Manifest, f, tell)
+		err := checkFile(ctx, b.dir, &b.Manifest, f, report)
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
@@ -36,7 +36,7 @@ func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems 
 			problems = append(problems, err)
 		}
 		done.Partitions++
-		tell(0)
+		report(0)
 	}
 	return problems, nil
 }
@@ -47,7 +47,7 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(
 	path := dir.Path(f.Name)
 	in, err := dir.Open(f.Name)
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%s is missing: %w", path, ErrDamaged)
+		return fmt.Errorf("%s is missing: %w", path, ErrCorrupt)
 	}
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(
 		}
 	}
 	if total != f.Bytes {
-		return fmt.Errorf("%s is %w: it has %d bytes, but the manifest says %d", path, ErrDamaged, total, f.Bytes)
+		return fmt.Errorf("%s is %w: it has %d bytes, but the manifest says %d", path, ErrCorrupt, total, f.Bytes)
 	}
 	// Check the snapshot's own checksums before the SHA-256, because they can show where the
 	// corruption is.
@@ -82,7 +82,7 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(
 		return err
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != f.SHA256 {
-		return fmt.Errorf("%s is %w: its SHA-256 is %s, but the manifest says %s", path, ErrDamaged, got, f.SHA256)
+		return fmt.Errorf("%s is %w: its SHA-256 is %s, but the manifest says %s", path, ErrCorrupt, got, f.SHA256)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func checkSnapshot(dir Folder, m *Manifest, f *File) error {
 	}
 	info, err := snapshot.VerifyFile(in)
 	if errors.Is(err, snapshot.ErrCorrupt) {
-		return fmt.Errorf("%s is %w: %w", path, ErrDamaged, err)
+		return fmt.Errorf("%s is %w: %w", path, ErrCorrupt, err)
 	}
 	if err != nil {
 		return err
@@ -130,15 +130,15 @@ func checkMeta(path string, s *snapshot.Meta, m *Manifest, f *File) error {
 	switch {
 	case cluster != m.ClusterID:
 		return fmt.Errorf("%s is %w: it belongs to cluster %s, but the backup belongs to %s",
-			path, ErrDamaged, cluster, m.ClusterID)
+			path, ErrCorrupt, cluster, m.ClusterID)
 	case int(s.Group) != f.Partition+1 || int(s.Partitions) > m.Partitions:
 		// The header holds the cluster's initial partition count, which may be lower than the
 		// current count.
 		return fmt.Errorf("%s is %w: it contains partition %d of %d, not %d of %d",
-			path, ErrDamaged, int(s.Group)-1, s.Partitions, f.Partition, m.Partitions)
+			path, ErrCorrupt, int(s.Group)-1, s.Partitions, f.Partition, m.Partitions)
 	case s.Index != f.Index || s.Entries != f.Entries:
 		return fmt.Errorf("%s is %w: it contains %d entries at index %d, but the manifest says %d at %d",
-			path, ErrDamaged, s.Entries, s.Index, f.Entries, f.Index)
+			path, ErrCorrupt, s.Entries, s.Index, f.Entries, f.Index)
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func (b *Backup) All(ctx context.Context) iter.Seq2[Entry, error] {
 // walk calls each for every entry in the open file in, after checking its header against the
 // manifest m and the description f. It closes in.
 func walk(ctx context.Context, in snapshot.File, m *Manifest, f *File, each func(Entry) error) error {
-	j := joiner{path: in.Name(), pass: func(e *store.Entry) error {
+	j := joiner{path: in.Name(), emit: func(e *store.Entry) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -203,10 +203,10 @@ func walk(ctx context.Context, in snapshot.File, m *Manifest, f *File, each func
 	}}
 	defer j.close()
 	_, err := snapshot.LoadFile(in, func(s snapshot.Meta) (snapshot.Sink, error) {
-		return snapshot.Each(j.take), checkMeta(j.path, &s, m, f)
+		return snapshot.Each(j.add), checkMeta(j.path, &s, m, f)
 	})
 	if err == nil {
-		err = j.end()
+		err = j.flush()
 	}
 	return err
 }

@@ -66,7 +66,7 @@ const (
 )
 
 // lineColors is the Okabe-Ito palette, whose colors color-blind readers can distinguish.
-var lineColours = [...]string{"#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9"}
+var lineColors = [...]string{"#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9"}
 
 // SVG renders the chart as an SVG document.
 func (c *Chart) SVG() string {
@@ -88,7 +88,7 @@ func (p *Panel) draw(d *drawing, top float64) {
 	bottom := top + panelHeight
 	xs, ys := p.ranges()
 	ticks, share := p.verticalAxis(ys)
-	x := func(v float64) float64 { return left + (right-left)*xs.share(v) }
+	x := func(v float64) float64 { return left + (right-left)*xs.fraction(v) }
 	y := func(v float64) float64 { return bottom - panelHeight*share(v) }
 
 	d.text(left, top-14, 13, "start", ink, p.Title)
@@ -110,10 +110,10 @@ func (p *Panel) draw(d *drawing, top float64) {
 	d.text((left+right)/2, bottom+40, 12, "middle", faint, p.XTitle)
 
 	for i, line := range p.Lines {
-		colour := faint
-		if i < len(lineColours) {
-			colour = lineColours[i]
-			d.text(right+14, top+14+18*float64(i), 13, "start", colour, line.Name)
+		color := faint
+		if i < len(lineColors) {
+			color = lineColors[i]
+			d.text(right+14, top+14+18*float64(i), 13, "start", color, line.Name)
 		}
 		var path []byte
 		for j, point := range line.Points {
@@ -123,7 +123,7 @@ func (p *Panel) draw(d *drawing, top float64) {
 			}
 			path = fmt.Appendf(path, "%c%.1f %.1f", verb, x(point.X), y(point.Y))
 		}
-		d.add(`<path d="%s" fill="none" stroke="%s" stroke-width="1.8"/>`, path, colour)
+		d.add(`<path d="%s" fill="none" stroke="%s" stroke-width="1.8"/>`, path, color)
 	}
 }
 
@@ -133,7 +133,7 @@ type interval struct{ low, high float64 }
 func (i interval) with(v float64) interval { return interval{min(i.low, v), max(i.high, v)} }
 
 // fraction returns the relative position of v in the interval, where low maps to 0 and high to 1.
-func (i interval) share(v float64) float64 {
+func (i interval) fraction(v float64) float64 {
 	if i.high <= i.low {
 		return 0.5
 	}
@@ -164,14 +164,14 @@ func (p *Panel) verticalAxis(ys interval) (ticks []float64, share func(float64) 
 		for e := powers.low; e <= powers.high; e++ {
 			ticks = append(ticks, math.Pow(10, e))
 		}
-		return ticks, func(v float64) float64 { return powers.share(math.Log10(v)) }
+		return ticks, func(v float64) float64 { return powers.fraction(math.Log10(v)) }
 	}
 	step := roundUp(ys.high / 5)
 	all := interval{0, step * max(math.Ceil(ys.high/step), 1)}
 	for v := 0.0; v <= all.high; v += step {
 		ticks = append(ticks, v)
 	}
-	return ticks, all.share
+	return ticks, all.fraction
 }
 
 // Ticks returns up to nine ticks at round integers between 0 and end, labeled with unit.
@@ -212,9 +212,9 @@ func (d *drawing) add(format string, args ...any) { fmt.Fprintf(d, format+"\n", 
 
 // text adds a line of text. The anchor ("start", "middle" or "end") selects which part of the text
 // is placed at x.
-func (d *drawing) text(x, y float64, size int, anchor, colour, s string) {
+func (d *drawing) text(x, y float64, size int, anchor, color, s string) {
 	if s != "" {
 		d.add(`<text x="%.1f" y="%.1f" font-size="%d" text-anchor="%s" fill="%s">%s</text>`,
-			x, y, size, anchor, colour, html.EscapeString(s))
+			x, y, size, anchor, color, html.EscapeString(s))
 	}
 }

@@ -2,7 +2,7 @@ package checker
 
 import "testing"
 
-func TestCheckPrefix_FindsHalfOfATransfer(t *testing.T) {
+func TestCheckPrefix_DetectsAPartialTransfer(t *testing.T) {
 	w := NewTransactions(TransactionOptions{Bank: true})
 	w.transfers = []transfer{{from: 0, to: 1, amount: 5, list: "journal", value: "1"}}
 	for _, c := range []struct {

@@ -102,7 +102,7 @@ func (c *Caller) ReadAll(ctx context.Context) (unread int) {
 		}
 	}
 	for _, t := range c.w.tokens {
-		retryUntilDone(func() error { return c.askToken(ctx, t, findToken, t.command("EXISTS")) })
+		retryUntilDone(func() error { return c.tokenRequest(ctx, t, findToken, t.command("EXISTS")) })
 	}
 	return unread
 }
@@ -128,7 +128,7 @@ func (c *Caller) run(ctx context.Context, f *form, steps []step) error {
 		t.Error = err.Error()
 	} else {
 		for i := range steps {
-			steps[i].take(replies[i])
+			steps[i].setReply(replies[i])
 		}
 	}
 	if f.name == branchForm {

@@ -28,11 +28,11 @@ func newCounting(store history.Store, now func() time.Duration) *counting {
 // Do implements history.Store.
 func (c *counting) Do(ctx context.Context, op history.Op) history.Reply {
 	reply := c.store.Do(ctx, op)
-	c.note(reply.Outcome)
+	c.observe(reply.Outcome)
 	return reply
 }
 
-func (c *counting) note(outcome history.Outcome) {
+func (c *counting) observe(outcome history.Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.counts.add(outcome)

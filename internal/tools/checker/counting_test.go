@@ -17,7 +17,7 @@ func (o *outcomes) Do(context.Context, history.Op) history.Reply {
 	return history.Reply{Outcome: next}
 }
 
-func TestLongestSilence_IsBetweenRepliesThatWereOK(t *testing.T) {
+func TestLongestSilence_IsMeasuredBetweenSuccesses(t *testing.T) {
 	now := time.Duration(0)
 	c := newCounting(&outcomes{history.OK, history.Failed, history.Unknown, history.OK}, func() time.Duration { return now })
 	for _, at := range []time.Duration{1, 3, 5, 8} {

@@ -161,7 +161,7 @@ func (c *Caller) work(ctx context.Context, w *history.Workload, count *counting)
 		request, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(w.Timeout, 10*time.Second))
 		outcome := c.Step(request)
 		cancel()
-		count.note(outcome)
+		count.observe(outcome)
 		pause := time.Duration(c.rng.Int64N(int64(2*w.Pause) + 1))
 		if outcome != history.OK {
 			// Back off, because connecting to a node that is down fails immediately.

@@ -80,23 +80,23 @@ func (c *Caller) useToken(ctx context.Context) error {
 	t, requests := c.nextTokenRequest()
 	switch {
 	case requests == 1 && t.list:
-		return c.askToken(ctx, t, putToken, []string{"RPUSH", pick(c.rng, t.keys), "token"})
+		return c.tokenRequest(ctx, t, putToken, []string{"RPUSH", pick(c.rng, t.keys), "token"})
 	case requests == 1:
-		return c.askToken(ctx, t, putToken, []string{"SETNX", pick(c.rng, t.keys), "token"})
+		return c.tokenRequest(ctx, t, putToken, []string{"SETNX", pick(c.rng, t.keys), "token"})
 	case t.list && (requests == 0 || requests > 10) && c.rng.IntN(4) == 0:
 		// If this is the first request, it blocks until the token is created.
-		return c.askToken(ctx, t, takeToken, append(t.command("BLPOP"), "0.05"))
+		return c.tokenRequest(ctx, t, takeToken, append(t.command("BLPOP"), "0.05"))
 	case requests == requestsPerToken:
-		return c.askToken(ctx, t, takeToken, t.command("DEL"))
+		return c.tokenRequest(ctx, t, takeToken, t.command("DEL"))
 	case c.rng.IntN(2) == 0:
 		return c.moveToken(ctx, t)
 	case c.w.opts.Scans && c.rng.IntN(4) == 0:
 		pattern := globSyntax.ReplaceAllString(t.prefix, `\$0`) + "*"
-		return c.askToken(ctx, t, findToken, []string{"EVAL", "return #redis.call('KEYS', ARGV[1])", "0", pattern})
+		return c.tokenRequest(ctx, t, findToken, []string{"EVAL", "return #redis.call('KEYS', ARGV[1])", "0", pattern})
 	case !t.list && c.rng.IntN(3) > 0:
-		return c.askToken(ctx, t, findToken, t.command("MGET"))
+		return c.tokenRequest(ctx, t, findToken, t.command("MGET"))
 	}
-	return c.askToken(ctx, t, findToken, t.command("EXISTS"))
+	return c.tokenRequest(ctx, t, findToken, t.command("EXISTS"))
 }
 
 // noSuchKey appears in the error that RENAME returns if the token is not at the source key.
@@ -127,7 +127,7 @@ func (c *Caller) moveToken(ctx context.Context, t *token) (err error) {
 }
 
 // tokenRequest executes a command and records it as a tokenModel request.
-func (c *Caller) askToken(ctx context.Context, t *token, request string, args []string) error {
+func (c *Caller) tokenRequest(ctx context.Context, t *token, request string, args []string) error {
 	op := history.Op{Client: c.number, Kind: history.Do, Key: t.prefix + "*", Value: request + " by " + args[0]}
 	if request == findToken {
 		op.Kind = history.Get

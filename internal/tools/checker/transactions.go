@@ -124,7 +124,7 @@ func (s *step) command() []string {
 
 // setReply stores the reply to the step's command. A malformed reply is turned into a value that no
 // client appended, so that the check reports it.
-func (s *step) take(reply any) {
+func (s *step) setReply(reply any) {
 	var values []any
 	switch reply := reply.(type) {
 	case int64:

@@ -41,7 +41,7 @@ func (f *Follower) applyWhole(u *unit) error {
 		f.target.skip(u)
 		return nil
 	case first.indexChange() != "":
-		f.noteIndex(first)
+		f.trackIndex(first)
 		f.target.skip(u)
 		return nil
 	case first.flushes():
@@ -65,10 +65,10 @@ func (f *Follower) applyWhole(u *unit) error {
 		}
 		all = append(all, places...)
 		repeat = repeat && repeatable
-		s.before = sooner(s.before, f.expiries.note(r, places))
+		s.before = sooner(s.before, f.expiries.observe(r, places))
 	}
 	f.repairs.spread(u, all)
-	s.places = all
+	s.keys = all
 	if !repeat || (u.end <= f.gap && len(all) > 0) {
 		f.fetchLater(all, u.end)
 		f.target.skip(u)
@@ -101,9 +101,9 @@ func (f *Follower) fetchLater(places []databaseKey, end int64) {
 // whether the command is repeatable, meaning that replaying it in VegaDB would have the same effect
 // as on the source.
 func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, err error) {
-	places, known := placesOf(r)
+	places, known := keysOf(r)
 	if !known {
-		if places, err = f.askPlaces(r); err != nil {
+		if places, err = f.queryKeys(r); err != nil {
 			return nil, false, err
 		}
 	}
@@ -114,7 +114,7 @@ func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, e
 	// or expired.
 	repeatable = known && !r.inexact && !r.is("sort")
 	if f.o.Slots != nil && slices.ContainsFunc(places, f.foreign) {
-		f.tellOnce(r, "%s wrote keys in another node's slots; they are ignored, because no client can read them")
+		f.logOnce(r, "%s wrote keys in another node's slots; they are ignored, because no client can read them")
 		places = slices.DeleteFunc(places, f.foreign)
 		repeatable = false
 	}
@@ -132,7 +132,7 @@ func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, e
 }
 
 // keysOf returns the keys that a command uses. It also reports whether VegaDB knows the command.
-func placesOf(r *request) (places []databaseKey, known bool) {
+func keysOf(r *request) (places []databaseKey, known bool) {
 	spec, err := types.Table().Resolve(r.args)
 	if err != nil {
 		return nil, false
@@ -150,14 +150,14 @@ func placesOf(r *request) (places []databaseKey, known bool) {
 // queryKeys asks the source for the keys of a command that VegaDB does not support. If there are
 // none, the command is recorded as an omission, because its effect is unknown: it could be a
 // renamed FLUSHALL.
-func (f *Follower) askPlaces(r *request) (places []databaseKey, err error) {
+func (f *Follower) queryKeys(r *request) (places []databaseKey, err error) {
 	c, err := f.repairs.source.connect(f.ctx)
 	if err != nil {
 		return nil, err
 	}
 	c.SendBytes("COMMAND", append([][]byte{[]byte("GETKEYS")}, r.args...)...)
-	answer, err := c.Answer()
-	if err != nil && !isRefusal(err) {
+	answer, err := c.AwaitReply()
+	if err != nil && !isErrorReply(err) {
 		f.repairs.source.close()
 		return nil, err
 	}
@@ -166,7 +166,7 @@ func (f *Follower) askPlaces(r *request) (places []databaseKey, err error) {
 	}
 	switch {
 	case len(places) > 0:
-		f.tellOnce(r, "VegaDB does not support %s, so its keys are copied instead")
+		f.logOnce(r, "VegaDB does not support %s, so its keys are copied instead")
 	case !r.changesNoData():
 		f.omitOther("the command %s: VegaDB does not support it, and the old server reports no keys for it", r.name())
 	}
@@ -178,7 +178,7 @@ func (r *request) name() string {
 	return strings.ToUpper(string(r.args[0][:min(len(r.args[0]), 40)]))
 }
 
-func (f *Follower) tellOnce(r *request, format string) {
+func (f *Follower) logOnce(r *request, format string) {
 	if text := fmt.Sprintf(format, r.name()); !f.told[text] {
 		f.told[text] = true
 		f.o.Tell("%s", text)
@@ -237,12 +237,12 @@ func (f *Follower) restoreDue() {
 			return
 		}
 		f.expiries.store(v.databaseKey, v.soonest(), rdb.FieldsExpire(v.payload))
-		if f.repairs.refused[v.databaseKey] && v.payload != nil {
+		if f.repairs.rejected[v.databaseKey] && v.payload != nil {
 			f.loadValue(&v)
 			continue
 		}
-		delete(f.repairs.refused, v.databaseKey)
-		f.target.send(sent{restored: &v, places: []databaseKey{v.databaseKey}, replies: 1}, v.db, v.write)
+		delete(f.repairs.rejected, v.databaseKey)
+		f.target.send(sent{restored: &v, keys: []databaseKey{v.databaseKey}, replies: 1}, v.db, v.write)
 		f.target.repaired = f.target.pushed
 	}
 }
@@ -253,24 +253,24 @@ func (f *Follower) restoreDue() {
 func (f *Follower) loadValue(v *restored) {
 	f.target.drain()
 	record := loader.Record{Key: database.AppendKey(nil, v.db, []byte(v.key)), ExpireAt: v.expireAt}
-	value, refusal := rdb.Restore(v.payload)
+	value, rejection := rdb.Restore(v.payload)
 	var err error
-	if refusal == nil {
+	if rejection == nil {
 		record.Value = value.Text
 		if value.Type != rdb.String {
 			record.Value = v.payload
 			record.Typed = true
 		}
-		err = f.o.Load.Store(f.ctx, []loader.Record{record}, func(_ int, err error) { refusal = err })
+		err = f.o.Load.Store(f.ctx, []loader.Record{record}, func(_ int, err error) { rejection = err })
 	}
 	if err != nil {
 		f.o.Tell("key %.100q could not be stored yet: %v", v.key, err)
 		f.restoreAgain(v.databaseKey)
 		return
 	}
-	delete(f.repairs.refused, v.databaseKey)
-	if refusal != nil {
-		f.omitKey(v.databaseKey, refusal)
+	delete(f.repairs.rejected, v.databaseKey)
+	if rejection != nil {
+		f.omitKey(v.databaseKey, rejection)
 		// Delete the key, because an outdated value would be mistaken for the current one.
 		outdated := &restored{databaseKey: v.databaseKey}
 		f.target.send(sent{restored: outdated, replies: 1}, v.db, outdated.write)
@@ -280,7 +280,7 @@ func (f *Follower) loadValue(v *restored) {
 
 // restoreAgain schedules another repair of a key after a short delay.
 func (f *Follower) restoreAgain(p databaseKey) {
-	f.repairs.refused[p] = true
+	f.repairs.rejected[p] = true
 	f.repairs.add(p, unfetched-1)
 	f.pause = time.Now().Add(100 * time.Millisecond)
 }
@@ -311,7 +311,7 @@ func (f *Follower) handleFailures() error {
 func (f *Follower) unitFailed(x *failure) error {
 	for i := range x.requests {
 		r := &x.requests[i]
-		places, _ := placesOf(r)
+		places, _ := keysOf(r)
 		switch {
 		case r.changesNoData():
 		case r.is("swapdb"), r.flushes():
@@ -321,7 +321,7 @@ func (f *Follower) unitFailed(x *failure) error {
 			f.fetchLater(places, x.end)
 		case !r.is("function"):
 			f.omitOther("the command %s: %v", r.name(), x.err)
-		case !isRepetition(x.err):
+		case !isAlreadyApplied(x.err):
 			// The first line of a library contains its name.
 			last, _, _ := bytes.Cut(r.args[len(r.args)-1], []byte("\n"))
 			f.omitOther("FUNCTION with %.60q: %v", last, x.err)
@@ -332,11 +332,11 @@ func (f *Follower) unitFailed(x *failure) error {
 
 // isErrorReply reports whether err is an error reply from a server, as opposed to a connection
 // failure.
-func isRefusal(err error) bool { return errors.As(err, new(resp.ServerError)) }
+func isErrorReply(err error) bool { return errors.As(err, new(resp.ServerError)) }
 
 // isAlreadyApplied reports whether a FUNCTION command failed only because an interrupted Run had
 // already executed it.
-func isRepetition(err error) bool {
-	return isRefusal(err) && slices.ContainsFunc([]string{"already exists", "Library not found"},
+func isAlreadyApplied(err error) bool {
+	return isErrorReply(err) && slices.ContainsFunc([]string{"already exists", "Library not found"},
 		func(text string) bool { return strings.Contains(err.Error(), text) })
 }

@@ -99,13 +99,13 @@ func Compare(
 	}
 	for i := range shards {
 		c.shard = func(string) int { return i }
-		if err := c.side(c.old[i], sample, c.keys); err != nil {
+		if err := c.compareSide(c.old[i], sample, c.compareKeys); err != nil {
 			return c.result, err
 		}
 	}
 	if sample == 0 {
 		c.shard = c.shardOf
-		err = c.side(c.vega, 0, c.additional)
+		err = c.compareSide(c.vega, 0, c.compareExtra)
 	}
 	return c.result, err
 }
@@ -121,7 +121,7 @@ func omitsReadCounts(info []byte) bool {
 
 // ignoreUnreplicated adjusts the stream old to match vega in the details that the source does not
 // replicate. A regular Redis replica would differ from its primary in the same ways.
-func (c *comparison) forgetUnreplicated(old, vega *rdb.Stream) {
+func (c *comparison) ignoreUnreplicated(old, vega *rdb.Stream) {
 	if old.Uncounted {
 		old.Added = vega.Added
 		old.MaxDeleted = vega.MaxDeleted
@@ -159,7 +159,7 @@ func (c *comparison) shardOf(key string) int {
 
 // compareSide compares the keys stored on the server from, one database at a time. It passes all
 // keys to compare, or compares a random sample if there are more than sample keys.
-func (c *comparison) side(from *redis.Conn, sample int, compare func(keys []string) error) error {
+func (c *comparison) compareSide(from *redis.Conn, sample int, compare func(keys []string) error) error {
 	info, err := from.Do("INFO", "keyspace")
 	if err != nil {
 		return err
@@ -170,13 +170,13 @@ func (c *comparison) side(from *redis.Conn, sample int, compare func(keys []stri
 		if size == 0 {
 			continue
 		}
-		if err := c.choose(db); err != nil {
+		if err := c.selectDB(db); err != nil {
 			return err
 		}
 		if sample == 0 || total <= int64(sample) {
 			err = from.Scan(func(keys []string) error { return compare(slices.DeleteFunc(keys, isState)) })
 		} else {
-			err = c.some(from, int((int64(sample)*size+total-1)/total))
+			err = c.compareRandom(from, int((int64(sample)*size+total-1)/total))
 		}
 		if err != nil {
 			return err
@@ -187,7 +187,7 @@ func (c *comparison) side(from *redis.Conn, sample int, compare func(keys []stri
 
 // selectDB selects a database on all connections. This fails for a source cluster unless it runs
 // Valkey 9, the only one with multiple databases in cluster mode.
-func (c *comparison) choose(db int) error {
+func (c *comparison) selectDB(db int) error {
 	if db == c.database {
 		return nil
 	}
@@ -221,14 +221,14 @@ func databases(info []byte) (sizes [database.Count]int64, total int64, further [
 }
 
 // compareRandom picks n random keys and compares each distinct key once.
-func (c *comparison) some(from *redis.Conn, n int) error {
+func (c *comparison) compareRandom(from *redis.Conn, n int) error {
 	seen := make(map[string]bool)
 	for ; n > 0; n -= compareBatch {
 		keys, err := from.RandomKeys(min(n, compareBatch), seen)
 		if err != nil {
 			return err
 		}
-		if err := c.keys(slices.DeleteFunc(keys, isState)); err != nil {
+		if err := c.compareKeys(slices.DeleteFunc(keys, isState)); err != nil {
 			return err
 		}
 	}
@@ -237,13 +237,13 @@ func (c *comparison) some(from *redis.Conn, n int) error {
 
 // compareExtra compares the keys found in VegaDB that do not exist on the source. All other keys
 // have already been compared.
-func (c *comparison) additional(keys []string) error {
+func (c *comparison) compareExtra(keys []string) error {
 	for _, key := range keys {
 		c.old[c.shard(key)].Send("PTTL", key)
 	}
 	var only []string
 	for _, key := range keys {
-		ttl, err := c.old[c.shard(key)].Answer()
+		ttl, err := c.old[c.shard(key)].AwaitReply()
 		if err != nil {
 			return err
 		}
@@ -251,11 +251,11 @@ func (c *comparison) additional(keys []string) error {
 			only = append(only, key)
 		}
 	}
-	return c.keys(only)
+	return c.compareKeys(only)
 }
 
 // compareKeys compares keys in batches and adds any persistent differences to the result.
-func (c *comparison) keys(keys []string) error {
+func (c *comparison) compareKeys(keys []string) error {
 	// Skip keys that a primary stores in another primary's slot, since no client can read them.
 	keys = slices.DeleteFunc(keys, func(key string) bool { return c.shard(key) != c.shardOf(key) })
 	c.result.Keys += int64(len(keys))
@@ -278,7 +278,7 @@ func (c *comparison) compareUntilEqual(keys []string) error {
 	last := map[string]uint32{}
 	changes := map[string]int{}
 	for attempt := 1; ; attempt++ {
-		different, err := c.batch(keys)
+		different, err := c.compareOnce(keys)
 		if err != nil || len(different) == 0 {
 			return err
 		}
@@ -307,7 +307,7 @@ func (c *comparison) compareUntilEqual(keys []string) error {
 }
 
 // compareOnce compares each key a single time and returns the differences.
-func (c *comparison) batch(keys []string) (different []Difference, err error) {
+func (c *comparison) compareOnce(keys []string) (different []Difference, err error) {
 	for _, key := range keys {
 		for _, conn := range []*redis.Conn{c.old[c.shard(key)], c.vega} {
 			conn.Send("DUMP", key)
@@ -316,11 +316,11 @@ func (c *comparison) batch(keys []string) (different []Difference, err error) {
 	}
 	now := time.Now()
 	for _, key := range keys {
-		old, err := c.old[c.shard(key)].Answers(2)
+		old, err := c.old[c.shard(key)].AwaitReplies(2)
 		if err != nil {
 			return nil, err
 		}
-		vega, err := c.vega.Answers(2)
+		vega, err := c.vega.AwaitReplies(2)
 		if err != nil {
 			return nil, err
 		}
@@ -360,7 +360,7 @@ func (c *comparison) differs(old, vega []resp.Value, within time.Duration) strin
 	}
 	b, err := rdb.Restore(vega[0].Bulk)
 	if err == nil && a.Stream != nil && b.Stream != nil {
-		c.forgetUnreplicated(a.Stream, b.Stream)
+		c.ignoreUnreplicated(a.Stream, b.Stream)
 	}
 	switch {
 	case err != nil:

@@ -84,7 +84,7 @@ func sooner(a, b int64) int64 {
 
 // observe updates the tracked times for a command. It returns the deadline by which VegaDB must
 // execute the command for its result to be correct, or 0 if there is no deadline.
-func (e *expiries) note(r *request, places []databaseKey) (before int64) {
+func (e *expiries) observe(r *request, places []databaseKey) (before int64) {
 	if len(places) == 0 {
 		return 0
 	}

@@ -26,7 +26,7 @@ type Fence struct {
 }
 
 const (
-	refuseWrites = "1000000" // value for min-replicas-to-write
+	rejectWrites = "1000000" // value for min-replicas-to-write
 	// defaultLag replaces a min-replicas-max-lag of 0, which would disable the replica check.
 	defaultLag = "10"
 	maxChain   = 8 // maximum depth of chained replicas
@@ -85,7 +85,7 @@ func (f *Fence) raise() error {
 	if err != nil {
 		return err
 	}
-	return f.set("min-replicas-to-write", refuseWrites)
+	return f.set("min-replicas-to-write", rejectWrites)
 }
 
 // set changes a setting and reads it back, because a proxy might reply OK without applying it.
@@ -94,11 +94,11 @@ func (f *Fence) set(name, value string) error {
 	if err != nil {
 		return err
 	}
-	if before == refuseWrites { // left over from an interrupted switch-over
+	if before == rejectWrites { // left over from an interrupted switch-over
 		before = "0"
 	}
 	_, err = f.conn.Do("CONFIG", "SET", name, value)
-	if !isRefusal(err) {
+	if !isErrorReply(err) {
 		f.Undo = append(f.Undo, [2]string{name, before})
 	}
 	if err != nil {

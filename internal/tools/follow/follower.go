@@ -81,7 +81,7 @@ func New(o Options) *Follower {
 		o: o, expiries: newExpiries(), omitted: newOmissions(), told: map[string]bool{}, selects: []selected{{}},
 		repairs: repairs{
 			source: lazyConn{server: &o.Source},
-			wrong:  map[databaseKey]int64{}, refused: map[databaseKey]bool{}, cluster: o.Slots != nil,
+			stale:  map[databaseKey]int64{}, rejected: map[databaseKey]bool{}, cluster: o.Slots != nil,
 		},
 	}
 }

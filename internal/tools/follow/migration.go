@@ -29,7 +29,7 @@ const (
 	// Follower is watching a node that receives its first slot.
 	slotsEvery = time.Second
 	// settleTime is how long the slots must stay unchanged before new Followers start.
-	restTime = 300 * time.Millisecond
+	settleTime = 300 * time.Millisecond
 )
 
 // Followers returns the current Followers. It may be called from any goroutine.
@@ -46,11 +46,11 @@ func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
 	if shards[0].Slots == nil {
 		return m.follow(ctx, shards)
 	}
-	if err := m.awaitCapacity(ctx, shards); err != nil {
+	if err := m.prepareTarget(ctx, shards); err != nil {
 		return err
 	}
 	for {
-		if shards, err = m.awaitRest(ctx, shards); err != nil {
+		if shards, err = m.awaitStable(ctx, shards); err != nil {
 			return err
 		}
 		if err := m.follow(ctx, shards); !errors.Is(err, errMoved) {
@@ -66,7 +66,7 @@ func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
 // prepareTarget makes sure that the Followers of a cluster can safely delete the keys in their
 // slots. Unless the migration has already started, VegaDB must be empty, or is flushed if Replace
 // is set.
-func (m *Migration) awaitCapacity(ctx context.Context, shards []Shard) error {
+func (m *Migration) prepareTarget(ctx context.Context, shards []Shard) error {
 	if started, err := Started(ctx, shards, m.Target); started || err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (m *Migration) shards(ctx context.Context, known []Shard) ([]Shard, error) 
 }
 
 // awaitStable waits until no slot has moved for settleTime, and returns the shards.
-func (m *Migration) awaitRest(ctx context.Context, known []Shard) ([]Shard, error) {
+func (m *Migration) awaitStable(ctx context.Context, known []Shard) ([]Shard, error) {
 	m.followers.Store(nil)
 	var before []Shard
 	var told time.Time
@@ -150,7 +150,7 @@ func (m *Migration) awaitRest(ctx context.Context, known []Shard) ([]Shard, erro
 		default:
 			before = nil
 		}
-		if !timeutil.Sleep(ctx, restTime) {
+		if !timeutil.Sleep(ctx, settleTime) {
 			return nil, ctx.Err()
 		}
 	}

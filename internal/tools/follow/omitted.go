@@ -126,8 +126,8 @@ func parseOmission(line string) (o Omission, err error) {
 // omitKey records and reports a key that VegaDB cannot store.
 func (f *Follower) omitKey(p databaseKey, err error) {
 	reason := err.Error()
-	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Message != "" {
-		reason = refusal.Message
+	if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Message != "" {
+		reason = rejection.Message
 	}
 	f.omitted.keys[p] = reason
 	f.omitted.text = ""

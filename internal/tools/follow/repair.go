@@ -23,7 +23,7 @@ type databaseKey struct {
 
 // splitKey decodes a key in the form used by VegaDB's native protocol, which includes the database
 // number.
-func placeOf(stored []byte) databaseKey {
+func splitKey(stored []byte) databaseKey {
 	db, key := database.Split(stored)
 	return databaseKey{db, string(key)}
 }
@@ -59,11 +59,11 @@ type repairs struct {
 	relative bool // the source does not support PEXPIRETIME
 
 	// stale maps each stale key to the offset of its fetched value, or to unfetched.
-	wrong   map[databaseKey]int64
-	wanted  []databaseKey        // stale keys that have not been fetched yet
-	fetched []restored           // values to write, sorted by offset
-	refused map[databaseKey]bool // RESTORE failed (see Follower.loadValue)
-	cluster bool                 // transactions are limited to one slot
+	stale    map[databaseKey]int64
+	wanted   []databaseKey        // stale keys that have not been fetched yet
+	fetched  []restored           // values to write, sorted by offset
+	rejected map[databaseKey]bool // RESTORE failed (see Follower.loadValue)
+	cluster  bool                 // transactions are limited to one slot
 }
 
 const (
@@ -74,21 +74,21 @@ const (
 // add marks a key as stale as of the command that ends at offset end. It does nothing if a pending
 // repair already covers that offset.
 func (r *repairs) add(p databaseKey, end int64) {
-	if at, known := r.wrong[p]; known && at >= end {
+	if at, known := r.stale[p]; known && at >= end {
 		return
 	}
-	r.wrong[p] = unfetched
+	r.stale[p] = unfetched
 	r.wanted = append(r.wanted, p)
 }
 
 // spread marks all of a unit's keys as stale if any one of them is, because the unit may derive
 // their values from the stale key.
 func (r *repairs) spread(u *unit, keys []databaseKey) {
-	if len(r.wrong) == 0 {
+	if len(r.stale) == 0 {
 		return
 	}
 	for _, p := range keys {
-		if _, known := r.wrong[p]; known {
+		if _, known := r.stale[p]; known {
 			for _, p := range keys {
 				r.add(p, u.end)
 			}
@@ -99,13 +99,13 @@ func (r *repairs) spread(u *unit, keys []databaseKey) {
 
 // reset discards all pending repairs in preparation for a full copy.
 func (r *repairs) reset() {
-	clear(r.wrong)
-	clear(r.refused)
+	clear(r.stale)
+	clear(r.rejected)
 	r.wanted = nil
 	r.fetched = nil
 }
 
-func (r *repairs) idle() bool { return len(r.wrong) == 0 }
+func (r *repairs) idle() bool { return len(r.stale) == 0 }
 
 // due removes and returns the next fetched value that should be written now that the replay has
 // reached offset.
@@ -115,8 +115,8 @@ func (r *repairs) due(offset int64) (v restored, ok bool) {
 	}
 	v = r.fetched[0]
 	r.fetched = r.fetched[1:]
-	if r.wrong[v.databaseKey] == v.offset {
-		delete(r.wrong, v.databaseKey)
+	if r.stale[v.databaseKey] == v.offset {
+		delete(r.stale, v.databaseKey)
 	}
 	return v, true
 }
@@ -139,10 +139,10 @@ func (r *repairs) fetch(ctx context.Context) error {
 		return err
 	}
 	batch := r.nextBatch()
-	values, offset, err := r.ask(batch)
+	values, offset, err := r.readKeys(batch)
 	switch class := resp.ErrorClass(err); {
 	case err == nil:
-	case !isRefusal(err):
+	case !isErrorReply(err):
 		r.source.close()
 		return err
 	case class == "MOVED", class == "ASK":
@@ -156,7 +156,7 @@ func (r *repairs) fetch(ctx context.Context) error {
 	for i, v := range values {
 		v.databaseKey = batch[i]
 		v.offset = offset
-		r.wrong[v.databaseKey] = offset
+		r.stale[v.databaseKey] = offset
 		r.fetched = append(r.fetched, v)
 	}
 	r.wanted = r.wanted[len(batch):]
@@ -165,10 +165,10 @@ func (r *repairs) fetch(ctx context.Context) error {
 
 // readKeys reads the values and expiration times of keys in one transaction, along with the stream
 // offset at which they were read.
-func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err error) {
+func (r *repairs) readKeys(keys []databaseKey) (values []restored, offset int64, err error) {
 	c := r.source.conn
 	db := -1
-	asked := []int{}
+	positions := []int{}
 	expiry := "PEXPIRETIME"
 	if r.relative {
 		expiry = "PTTL"
@@ -181,7 +181,7 @@ func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err 
 			n++
 		}
 		db = p.db
-		asked = append(asked, n)
+		positions = append(positions, n)
 		c.Send("DUMP", p.key)
 		c.Send(expiry, p.key)
 		n += 2
@@ -192,21 +192,21 @@ func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err 
 	}
 	c.Send("INFO", "replication")
 	c.Send("EXEC")
-	replies, err := c.Answers(n + 3)
+	replies, err := c.AwaitReplies(n + 3)
 	// This is the first error reply, which gives the reason. The last one is only EXECABORT.
 	if err != nil {
 		return nil, 0, err
 	}
-	answer := replies[n+2]
-	if len(answer.Elements) != n+1 {
-		return nil, 0, fmt.Errorf("the old server replied to EXEC with %s", answer.Describe())
+	execReply := replies[n+2]
+	if len(execReply.Elements) != n+1 {
+		return nil, 0, fmt.Errorf("the old server replied to EXEC with %s", execReply.Describe())
 	}
-	if offset, err = offsetIn(answer.Elements[n].Bulk); err != nil {
+	if offset, err = offsetIn(execReply.Elements[n].Bulk); err != nil {
 		return nil, 0, err
 	}
-	for _, at := range asked {
-		payload := answer.Elements[at]
-		expiry := answer.Elements[at+1]
+	for _, at := range positions {
+		payload := execReply.Elements[at]
+		expiry := execReply.Elements[at+1]
 		if err := payload.Err(); err != nil {
 			return nil, 0, err
 		}

@@ -11,7 +11,7 @@ import (
 
 // rejectingServer starts a fake server that holds back its reply to RESTORE until release is
 // closed, and then rejects the command with TRYAGAIN.
-func refusing(t *testing.T, answer chan struct{}) redis.Server {
+func rejectingServer(t *testing.T, release chan struct{}) redis.Server {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func refusing(t *testing.T, answer chan struct{}) redis.Server {
 			case strings.EqualFold(string(args[0]), "TIME"):
 				conn.Write([]byte("*2\r\n$1\r\n0\r\n$1\r\n0\r\n"))
 			case strings.EqualFold(string(args[0]), "RESTORE"):
-				<-answer
+				<-release
 				conn.Write([]byte("-TRYAGAIN no leader\r\n"))
 			default:
 				conn.Write([]byte("+OK\r\n"))
@@ -52,8 +52,8 @@ func refusing(t *testing.T, answer chan struct{}) redis.Server {
 // The saved offset must not advance past a key whose repair is still in flight or has failed.
 // Otherwise a restarted Follower would never repair that key.
 func TestRepair_StateWaitsForRepairs(t *testing.T) {
-	answer := make(chan struct{})
-	f := New(Options{Target: refusing(t, answer), Tell: t.Logf})
+	release := make(chan struct{})
+	f := New(Options{Target: rejectingServer(t, release), Tell: t.Logf})
 	f.ctx = t.Context()
 	f.id = "history"
 	f.offset = 200
@@ -64,7 +64,7 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	}
 	defer f.target.close()
 	key := databaseKey{0, "k"}
-	f.repairs.wrong[key], f.repairs.fetched = 150, []restored{{databaseKey: key, offset: 150, payload: []byte("value")}}
+	f.repairs.stale[key], f.repairs.fetched = 150, []restored{{databaseKey: key, offset: 150, payload: []byte("value")}}
 	f.target.applied.Store(f.offset)
 	f.restoreDue()
 	f.target.flush()
@@ -73,7 +73,7 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 			t.Errorf("%s: saved offset = %d, error = %v, want 0 and no error", when, f.saved, err)
 		}
 		if when == "before the reply" {
-			close(answer)
+			close(release)
 			f.target.drain()
 		}
 	}

@@ -31,7 +31,7 @@ func (r *request) indexChange() string {
 // trackIndex updates the omissions for a command that modifies a search index. Dropping an index
 // along with its documents needs no special handling, because the source replicates a DEL for each
 // document.
-func (f *Follower) noteIndex(r *request) {
+func (f *Follower) trackIndex(r *request) {
 	switch index := rdb.DescribeIndex(r.args[1]); r.indexChange() {
 	case "create":
 		f.omitOther("%s", index)

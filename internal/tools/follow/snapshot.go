@@ -17,7 +17,7 @@ import (
 // copySnapshot loads the snapshot that starts a full resynchronization into VegaDB. It returns any
 // bytes that were read past the end of the snapshot, which are the start of the command stream.
 func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err error) {
-	if err := f.awaitCapacity(); err != nil {
+	if err := f.prepareTarget(); err != nil {
 		return nil, err
 	}
 	f.status.phase.Store(Copying)
@@ -38,13 +38,13 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	o.SkipBad = true
 	o.OnBad = func(err error) {
 		if bad, ok := errors.AsType[*loader.LineError](err); ok {
-			f.omitKey(placeOf(bad.Key), bad.Err)
+			f.omitKey(splitKey(bad.Key), bad.Err)
 		} else {
 			f.omitOther("%v", err)
 		}
 	}
 	before := f.Progress.Loaded.Load()
-	if err := loader.Load(f.ctx, &noting{snapshot, f, in}, o, &f.Progress); err != nil {
+	if err := loader.Load(f.ctx, &trackingReader{snapshot, f, in}, o, &f.Progress); err != nil {
 		return nil, fmt.Errorf("%w; the copy is incomplete (keys written to VegaDB: %d)",
 			err, f.Progress.Loaded.Load()-before)
 	}
@@ -89,7 +89,7 @@ func (f *Follower) finishSnapshot(snapshot *rdb.Reader) error {
 
 // prepareTarget clears VegaDB for a full copy. It fails if VegaDB holds keys that did not come from
 // this source, unless Replace is set.
-func (f *Follower) awaitCapacity() error {
+func (f *Follower) prepareTarget() error {
 	if err := f.invalidateState(); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (f *Follower) deleteSlots(db int) error {
 		if err != nil {
 			return err
 		}
-		p := placeOf([]byte(e.Key))
+		p := splitKey([]byte(e.Key))
 		inDatabase := db == database.All || db == p.db
 		if !inDatabase || f.foreign(p) || isState(e.Key) {
 			continue
@@ -161,22 +161,22 @@ func (f *Follower) scanExpiries() error {
 			}
 			at = v.Soonest(at)
 		}
-		f.expiries.store(placeOf([]byte(e.Key)), at, fields)
+		f.expiries.store(splitKey([]byte(e.Key)), at, fields)
 	}
 	return nil
 }
 
 // trackingReader wraps the snapshot reader to record each key's expiration time. It also skips keys
 // in other nodes' slots.
-type noting struct {
+type trackingReader struct {
 	*loader.RDBReader
 	f  *Follower
 	in *spool
 }
 
-func (n *noting) Read(r *loader.Record) error {
+func (n *trackingReader) Read(r *loader.Record) error {
 	err := n.RDBReader.Read(r)
-	for err == nil && n.f.o.Slots != nil && n.f.foreign(placeOf(r.Key)) {
+	for err == nil && n.f.o.Slots != nil && n.f.foreign(splitKey(r.Key)) {
 		err = n.RDBReader.Read(r)
 	}
 	switch {
@@ -187,7 +187,7 @@ func (n *noting) Read(r *loader.Record) error {
 		return fatalError{err}
 	}
 	if at := n.File.Soonest(); at != 0 {
-		n.f.expiries.store(placeOf(r.Key), at, r.Typed && rdb.FieldsExpire(r.Value))
+		n.f.expiries.store(splitKey(r.Key), at, r.Typed && rdb.FieldsExpire(r.Value))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 // TestSpool_PreservesOrder writes more data than the spool can hold in memory, interleaved with
 // reads of random sizes, and checks that every byte comes back in order.
-func TestSpool_KeepsTheOrder(t *testing.T) {
+func TestSpool_PreservesOrder(t *testing.T) {
 	t.Parallel()
 	s := newSpool()
 	defer s.close()
@@ -48,7 +48,7 @@ func TestSpool_KeepsTheOrder(t *testing.T) {
 	}
 }
 
-func TestSpool_EndsAfterItsData(t *testing.T) {
+func TestSpool_ReturnsBufferedDataBeforeError(t *testing.T) {
 	s := newSpool()
 	go s.fill(io.MultiReader(bytes.NewReader([]byte("abc")), brokenReader{}))
 	got, err := io.ReadAll(s)

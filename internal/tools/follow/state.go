@@ -27,7 +27,7 @@ const stateEvery = 100 * time.Millisecond
 
 // pollEvery is how often the state is rewritten even if it is unchanged. The write is conditional,
 // so it detects whether a switch-over has replaced the state.
-const lookEvery = 500 * time.Millisecond
+const pollEvery = 500 * time.Millisecond
 
 // StateKey returns the VegaDB key that holds the state of the Follower for source.
 func StateKey(source *redis.Server) string { return statePrefix + source.Address }
@@ -187,14 +187,14 @@ func Started(ctx context.Context, shards []Shard, target redis.Server) (started 
 // correct.
 func (f *Follower) saveState() error {
 	if f.target.replaced.Swap(false) {
-		if err := f.whyReplaced(); err != nil {
+		if err := f.handleStateMismatch(); err != nil {
 			return err
 		}
 	}
 	applied := f.target.applied.Load()
 	age := time.Since(f.lastSave)
-	due := age >= lookEvery || (age >= stateEvery && applied != f.saved)
-	if !due || f.id == "" || !f.hasNoWrongKeys() {
+	due := age >= pollEvery || (age >= stateEvery && applied != f.saved)
+	if !due || f.id == "" || !f.allKeysRepaired() {
 		return nil
 	}
 	old := f.state
@@ -209,7 +209,7 @@ func (f *Follower) saveState() error {
 }
 
 // allKeysRepaired reports whether no key needs a repair or is waiting for the reply to one.
-func (f *Follower) hasNoWrongKeys() bool {
+func (f *Follower) allKeysRepaired() bool {
 	return f.repairs.idle() && !f.target.repairing() && !f.target.hasFailed()
 }
 
@@ -225,7 +225,7 @@ const switched = "switched"
 
 // handleStateMismatch finds out why a conditional write of the state failed. It returns ErrSwitched
 // after a switch-over, and errFullResync if the state has disappeared.
-func (f *Follower) whyReplaced() error {
+func (f *Follower) handleStateMismatch() error {
 	v, err := f.o.Target.Do(f.ctx, "GET", StateKey(&f.o.Source))
 	switch {
 	case err != nil:

@@ -102,7 +102,7 @@ func (s *switchOver) resetIdleTimes() (err error) {
 		_, err = s.vega.Do("SELECT", strconv.Itoa(db))
 		if err == nil {
 			err = s.vega.Scan(touch)
-		} else if _, refused := errors.AsType[resp.ServerError](err); refused && db > 0 {
+		} else if _, rejected := errors.AsType[resp.ServerError](err); rejected && db > 0 {
 			// If the database cannot be selected, the Follower cannot have copied keys into it
 			// either.
 			err = nil

@@ -27,7 +27,7 @@ func (s *switchOver) countKeys() error {
 		_, _, further := databases(info.Bulk)
 		s.Missing = append(s.Missing, further...)
 		for db := range lasting {
-			lasting[db] += lastingKeys(infoField(info.Bulk, "db"+strconv.Itoa(db)))
+			lasting[db] += persistentKeys(infoField(info.Bulk, "db"+strconv.Itoa(db)))
 		}
 	}
 	for db, want := range lasting {
@@ -54,7 +54,7 @@ func (s *switchOver) countKeys() error {
 
 // persistentKeys parses a line of INFO keyspace and returns a lower bound on the number of keys
 // that never expire.
-func lastingKeys(line string) (n int64) {
+func persistentKeys(line string) (n int64) {
 	for field := range strings.SplitSeq(line, ",") {
 		name, digits, _ := strings.Cut(field, "=")
 		count, _ := strconv.ParseInt(digits, 10, 64)
@@ -98,7 +98,7 @@ func foreignKeys(c *redis.Conn, db int, own []SlotRange) (int64, error) {
 
 // sumReplies reads n replies and returns the sum of the integer ones.
 func sumReplies(c *redis.Conn, n int) (sum int64, err error) {
-	replies, err := c.Answers(n)
+	replies, err := c.AwaitReplies(n)
 	for _, v := range replies {
 		if v.Kind == ':' {
 			sum += v.N

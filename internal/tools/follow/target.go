@@ -17,7 +17,7 @@ import (
 // sent describes a request that has been sent to VegaDB and is waiting for its reply.
 type sent struct {
 	unit                   // the replayed commands, if any
-	places   []databaseKey // keys that the request uses
+	keys     []databaseKey // keys that the request uses
 	restored *restored     // the value being written, for a repair
 	state    bool          // the request writes the Follower's state
 	replies  int           // number of replies to expect
@@ -41,12 +41,12 @@ type target struct {
 	ahead    int64 // VegaDB's clock minus the local clock, in ms
 	maxValue int   // a value size that VegaDB is sure to accept
 
-	inFlight chan sent
-	pushed   int64 // number of requests added to inFlight
-	repaired int64 // value of pushed after the latest repair
-	answered atomic.Int64
-	applied  *atomic.Int64 // offset up to which all commands have replies
-	replaced atomic.Bool   // a conditional state write failed (see state.go)
+	inFlight  chan sent
+	pushed    int64 // number of requests added to inFlight
+	repaired  int64 // value of pushed after the latest repair
+	completed atomic.Int64
+	applied   *atomic.Int64 // offset up to which all commands have replies
+	replaced  atomic.Bool   // a conditional state write failed (see state.go)
 
 	mu     sync.Mutex
 	failed []failure // guarded by mu
@@ -118,7 +118,7 @@ func (t *target) push(s sent) {
 // drain waits until every request has either received its reply or been lost.
 func (t *target) drain() {
 	t.flush()
-	for t.answered.Load() < t.pushed {
+	for t.completed.Load() < t.pushed {
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -147,7 +147,7 @@ func (t *target) receive() {
 		if s.end != 0 && !s.partial {
 			t.applied.Store(s.end)
 		}
-		t.answered.Add(1)
+		t.completed.Add(1)
 	}
 }
 
@@ -158,14 +158,14 @@ var errSuspect = errors.New("an earlier command on one of its keys failed")
 func (t *target) record(s *sent, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err == nil && len(s.places) > 1 && slices.ContainsFunc(s.places, func(p databaseKey) bool { return t.suspects[p] }) {
+	if err == nil && len(s.keys) > 1 && slices.ContainsFunc(s.keys, func(p databaseKey) bool { return t.suspects[p] }) {
 		err = errSuspect
 	}
 	if err == nil {
 		return
 	}
 	t.failed = append(t.failed, failure{*s, err})
-	for _, p := range s.places {
+	for _, p := range s.keys {
 		t.suspects[p] = true
 	}
 }
@@ -191,7 +191,7 @@ func (t *target) reply(s *sent) (err error) {
 		} else {
 			one = t.conn.Skip()
 		}
-		if one != nil && !isRefusal(one) {
+		if one != nil && !isErrorReply(one) {
 			t.mu.Lock()
 			t.err = one
 			t.mu.Unlock()
@@ -204,7 +204,7 @@ func (t *target) reply(s *sent) (err error) {
 
 // repairing reports whether a repair is still waiting for its reply. Call it before hasFailed, so
 // that a repair that fails between the two calls is not missed.
-func (t *target) repairing() bool { return t.answered.Load() < t.repaired }
+func (t *target) repairing() bool { return t.completed.Load() < t.repaired }
 
 func (t *target) hasFailed() bool {
 	t.mu.Lock()

@@ -107,7 +107,7 @@ func reply(t *rapid.T, op *Op, entry State, version uint64) State {
 	return next
 }
 
-func TestCheck_SearchAgreesWithTryingEveryOrder(t *testing.T) {
+func TestCheck_SearchAgreesWithBruteForce(t *testing.T) {
 	for name, kinds := range map[string][]Kind{
 		"registers": {Get, Get, Put, Put, Delete, CompareAndPut},
 		"counters":  {Get, Increment, Increment, Increment},
@@ -135,7 +135,7 @@ func TestCheck_SearchAgreesWithTryingEveryOrder(t *testing.T) {
 
 // TestCheck_MinimizationIsSound uses brute force to check that no shrinking step makes a legal
 // history illegal, and that a minimized illegal history is still illegal.
-func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
+func TestCheck_MinimizationIsSound(t *testing.T) {
 	smaller := 0
 	property.Check(t, func(t *rapid.T) {
 		h := drawHistory(t, []Kind{Get, Get, Put, Put, Delete, CompareAndPut, Increment}, rapid.Bool().Draw(t, "versions"))
@@ -145,21 +145,21 @@ func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
 		for i := range h {
 			rest := slices.Delete(slices.Clone(h), i, i+1)
 			if observes(h[i]) || unobserved(h, i) {
-				mustStay(t, legal, h, rest, State{})
+				mustStayLegal(t, legal, h, rest, State{})
 			}
 		}
 		if i := oldest(h); i >= 0 && isFirst(h, i) {
 			if start, ok := after(h[i]); ok {
-				mustStay(t, legal, h, slices.Delete(slices.Clone(h), i, i+1), start)
+				mustStayLegal(t, legal, h, slices.Delete(slices.Clone(h), i, i+1), start)
 			}
 		}
 		for _, op := range h {
-			mustStay(t, legal, h, prefix(h, op.Return), State{})
+			mustStayLegal(t, legal, h, prefix(h, op.Return), State{})
 		}
 		if legal {
 			return
 		}
-		start, small := minimise(h, Options{}.withDefaults())
+		start, small := minimize(h, Options{}.withDefaults())
 		if brute(small, start) {
 			t.Fatalf("minimize() returned a legal history:\n%s\nfor the illegal history\n%s",
 				Problem{Start: start, Ops: small}, Problem{Ops: h})
@@ -174,7 +174,7 @@ func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
 }
 
 // mustStayLegal fails the test if h is legal but its shrunken form, rest, is not.
-func mustStay(t *rapid.T, legal bool, h, rest History, start State) {
+func mustStayLegal(t *rapid.T, legal bool, h, rest History, start State) {
 	if legal && !brute(rest, start) {
 		t.Fatalf("shrinking a legal history\n%s\nmade it illegal:\n%s",
 			Problem{Ops: h}, Problem{Promise: promiseLinearizable, Start: start, Ops: rest})

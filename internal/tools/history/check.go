@@ -25,14 +25,14 @@ type Options struct {
 	Slack time.Duration
 	// MinimizeTime limits the time spent shrinking each illegal history. The default is 10 seconds.
 	// A negative value disables shrinking.
-	MinimiseTime time.Duration
+	MinimizeTime time.Duration
 }
 
 func (o Options) withDefaults() Options {
 	o.Timeout = cmp.Or(o.Timeout, 30*time.Second)
 	o.Steps = cmp.Or(o.Steps, 20_000_000)
 	o.Memory = cmp.Or(o.Memory, 1<<30)
-	o.MinimiseTime = cmp.Or(o.MinimiseTime, 10*time.Second)
+	o.MinimizeTime = cmp.Or(o.MinimizeTime, 10*time.Second)
 	return o
 }
 
@@ -56,11 +56,11 @@ func Check(h History, o Options) Report {
 			r.Unknown++
 		}
 	}
-	for _, judged := range judgeKeys(keys, o) {
-		if judged.verdict == Undecided {
-			r.Undecided = append(r.Undecided, judged.key)
+	for _, result := range checkKeys(keys, o) {
+		if result.verdict == Undecided {
+			r.Undecided = append(r.Undecided, result.key)
 		}
-		r.Problems = append(r.Problems, judged.problems...)
+		r.Problems = append(r.Problems, result.problems...)
 	}
 	switch {
 	case len(r.Problems) > 0:
@@ -73,39 +73,39 @@ func Check(h History, o Options) Report {
 		r.Problems = r.Problems[:maxProblems]
 	}
 	for i := range r.Problems {
-		if p := &r.Problems[i]; p.Promise == promiseLinearizable && o.MinimiseTime > 0 {
-			p.Start, p.Ops = minimise(p.Ops, o)
+		if p := &r.Problems[i]; p.Promise == promiseLinearizable && o.MinimizeTime > 0 {
+			p.Start, p.Ops = minimize(p.Ops, o)
 		}
 	}
 	return r
 }
 
 // keyResult is the result of checking one key.
-type judged struct {
+type keyResult struct {
 	key      string
 	verdict  Verdict // result of the linearizability search
 	problems []Problem
 }
 
 // checkKeys checks up to GOMAXPROCS keys concurrently and returns the results sorted by key.
-func judgeKeys(keys map[string]History, o Options) []judged {
+func checkKeys(keys map[string]History, o Options) []keyResult {
 	names := slices.Sorted(maps.Keys(keys))
-	out := make([]judged, len(names))
+	out := make([]keyResult, len(names))
 	var wg sync.WaitGroup
-	turns := make(chan struct{}, runtime.GOMAXPROCS(0))
+	sem := make(chan struct{}, runtime.GOMAXPROCS(0))
 	for i, name := range names {
-		turns <- struct{}{}
+		sem <- struct{}{}
 		wg.Go(func() {
-			out[i] = judgeKey(name, keys[name], o)
-			<-turns
+			out[i] = checkKey(name, keys[name], o)
+			<-sem
 		})
 	}
 	wg.Wait()
 	return out
 }
 
-func judgeKey(key string, h History, o Options) judged {
-	j := judged{key: key, verdict: search(h, State{}, o)}
+func checkKey(key string, h History, o Options) keyResult {
+	j := keyResult{key: key, verdict: search(h, State{}, o)}
 	j.problems = brokenPromises(key, h, o)
 	if j.verdict == Illegal {
 		j.problems = append(j.problems, Problem{

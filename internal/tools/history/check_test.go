@@ -48,7 +48,7 @@ func lost(op Op) Op {
 }
 
 // rejected marks op as having failed without any effect.
-func refused(op Op) Op {
+func rejected(op Op) Op {
 	op.Reply = Reply{Outcome: Failed}
 	return op
 }
@@ -150,7 +150,7 @@ var illegalHistories = map[string]struct {
 	"read of a rejected write": {
 		breaks: []string{promiseSource},
 		history: History{
-			at(0, 1, refused(put("a", 0))),
+			at(0, 1, rejected(put("a", 0))),
 			at(2, 3, level(Local, got("a", 1))),
 		},
 	},
@@ -169,7 +169,7 @@ var illegalHistories = map[string]struct {
 		},
 	},
 	"version decreases": {
-		breaks: []string{promiseForward, promiseLinearizable},
+		breaks: []string{promiseMonotonic, promiseLinearizable},
 		history: History{
 			at(0, 1, put("a", 1)),
 			at(2, 3, put("b", 2)),
@@ -178,7 +178,7 @@ var illegalHistories = map[string]struct {
 		},
 	},
 	"acknowledged write is missing at the end": {
-		breaks: []string{promiseKept, promiseLinearizable},
+		breaks: []string{promiseDurable, promiseLinearizable},
 		history: History{
 			at(0, 1, put("a", 1)),
 			at(2, 3, gone()),
@@ -233,7 +233,7 @@ var illegalHistories = map[string]struct {
 		},
 	},
 	"lease read is stale": {
-		breaks: []string{promiseForward, promiseLinearizable},
+		breaks: []string{promiseMonotonic, promiseLinearizable},
 		history: History{
 			at(0, 1, put("a", 1)),
 			at(2, 3, put("b", 2)),
@@ -277,7 +277,7 @@ func TestCheck_AbandonedSearchIsUnknownAndNeverLegal(t *testing.T) {
 	}
 }
 
-func TestCheck_SmallestHistoryOfAStaleReadIsAWriteAndTheRead(t *testing.T) {
+func TestCheck_StaleReadShrinksToTwoOperations(t *testing.T) {
 	const writes, staleVersion = 200, 151
 	var h History
 	add := func(op Op) { // appends op after all earlier operations
@@ -291,13 +291,13 @@ func TestCheck_SmallestHistoryOfAStaleReadIsAWriteAndTheRead(t *testing.T) {
 	add(by(2, got(fmt.Sprint("v", staleVersion), staleVersion)))
 	add(put("last", writes+1))
 
-	start, smallest := minimise(h, Options{}.withDefaults())
+	start, smallest := minimize(h, Options{}.withDefaults())
 	if len(smallest) != 2 || smallest[0].Kind != Put || smallest[0].Version <= staleVersion {
 		t.Errorf("minimize() = %s, want a newer write and the stale read", Problem{Start: start, Ops: smallest})
 	}
 }
 
-func TestCheck_ReportCanBeReadByPeopleProgramsAndBrowsers(t *testing.T) {
+func TestCheck_ReportRendersAsTextJSONAndHTML(t *testing.T) {
 	report := Check(History{
 		at(0, 1, put("old", 1)),
 		at(2, 3, by(1, put("new", 2))),

@@ -201,8 +201,8 @@ func (c *worker) remember(op Op, reply Reply) {
 		c.seen[op.Key] = reply.Version
 	}
 	// Clearing the map when it grows too large also gets rid of retired keys.
-	const most = 1024
-	if len(c.seen) > most {
+	const maxTracked = 1024
+	if len(c.seen) > maxTracked {
 		clear(c.seen)
 	}
 }

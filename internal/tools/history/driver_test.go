@@ -65,7 +65,7 @@ func (m *mapStore) apply(op Op) Reply {
 	return r
 }
 
-func TestWorkload_OnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
+func TestWorkload_IsLegalAndCoversEveryOperation(t *testing.T) {
 	rec := NewRecorder(Monotonic())
 	store := &mapStore{entries: map[string]State{}, nth: 50}
 	w := Workload{Seed: 3, MaxOps: 6000, OpsPerKey: 100, ValueSize: 40, Levels: []Level{Linearizable, Session, Bounded, Local, Lease}}
@@ -98,7 +98,7 @@ func TestWorkload_OnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
 	}
 }
 
-func TestWorkload_EndsWithItsContextAndFinishesAllCalls(t *testing.T) {
+func TestWorkload_FinishesCallsInFlightWhenCanceled(t *testing.T) {
 	rec := NewRecorder(Monotonic())
 	ctx, cancel := context.WithCancelCause(t.Context())
 	store := &mapStore{entries: map[string]State{}}

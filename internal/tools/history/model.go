@@ -92,12 +92,12 @@ func step(s State, e event) (State, bool) {
 func stepUncertain(s State, e event) (State, bool) {
 	switch e.Kind {
 	case Put:
-		if !takeTurn(&s.puts, e.rank) {
+		if !applyInOrder(&s.puts, e.rank) {
 			return s, false
 		}
 		return s.overwrite(e.Value), true
 	case Delete:
-		if !takeTurn(&s.deletes, e.rank) {
+		if !applyInOrder(&s.deletes, e.rank) {
 			return s, false
 		}
 		return s.remove(0)
@@ -107,7 +107,7 @@ func stepUncertain(s State, e event) (State, bool) {
 		}
 		return s, true // the version did not match
 	case Increment:
-		if !takeTurn(&s.increments, e.rank) {
+		if !applyInOrder(&s.increments, e.rank) {
 			return s, false
 		}
 		if sum, ok := s.plus(e.Delta); ok {
@@ -120,7 +120,7 @@ func stepUncertain(s State, e event) (State, bool) {
 
 // applyInOrder reports whether a write with the given rank may be applied next and, if so, counts
 // it in *applied. An unranked write may always be applied.
-func takeTurn(applied *uint32, rank int) bool {
+func applyInOrder(applied *uint32, rank int) bool {
 	if rank < 0 {
 		return true
 	}

@@ -11,7 +11,7 @@ var simSeeds = suite.Size(20, 60)
 func TestCheck_HistoriesOfACorrectStoreAreLegal(t *testing.T) {
 	for name, set := range map[string]func(*simulation){
 		"with versions":    func(*simulation) {},
-		"without versions": func(s *simulation) { s.silent = true },
+		"without versions": func(s *simulation) { s.noVersions = true },
 		"with weak reads":  func(s *simulation) { s.levels = []Level{Session, Bounded, Local, Linearizable} },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestCheck_BugsAreCaughtWithoutVersionsToo(t *testing.T) {
 		"stale read", "lost acknowledged write", "early acknowledgement", "double increment",
 		"read of a write that is then lost", "read of a rejected write",
 	} {
-		t.Run(bug, func(t *testing.T) { catch(t, bug, func(s *simulation) { s.silent = true }) })
+		t.Run(bug, func(t *testing.T) { catch(t, bug, func(s *simulation) { s.noVersions = true }) })
 	}
 }
 
@@ -60,7 +60,7 @@ func catch(t *testing.T, bug string, set func(*simulation)) {
 			continue
 		}
 		showed++
-		if r := Check(h, Options{MinimiseTime: -1}); r.Verdict != Illegal {
+		if r := Check(h, Options{MinimizeTime: -1}); r.Verdict != Illegal {
 			t.Errorf("seed %d: the bug was visible %d times, but the verdict is %s, want illegal",
 				seed, s.shown, r.Verdict)
 		}

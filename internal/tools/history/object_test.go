@@ -34,7 +34,7 @@ func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 		"lost update":                     {History{at(0, 9, do("ok")), at(0, 9, by(1, do("ok")))}, Illegal},
 		"partially visible transaction":   {History{at(0, 9, do("ok")), at(1, 2, by(1, read("0 0")))}, Illegal},
 		"stale read after a transaction":  {History{at(0, 1, do("ok")), at(2, 3, by(1, read("1 0")))}, Illegal},
-		"failed transaction takes effect": {History{at(0, 1, refused(do(""))), at(3, 4, read("0 1"))}, Illegal},
+		"failed transaction takes effect": {History{at(0, 1, rejected(do(""))), at(3, 4, read("0 1"))}, Illegal},
 		"unknown outcome without effect":  {History{at(0, 0, lost(do(""))), at(1, 2, read("1 0"))}, Legal},
 		"unknown outcome with effect":     {History{at(0, 0, lost(do(""))), at(1, 2, read("1 0")), at(3, 4, read("0 1"))}, Legal},
 		"observed effect disappears":      {History{at(0, 0, lost(do(""))), at(1, 2, read("0 1")), at(3, 4, read("1 0"))}, Illegal},

@@ -147,9 +147,9 @@ func (o Op) reply() string {
 
 // short formats a value for display, truncating it if it is long.
 func short(value string) string {
-	const most = 24
-	if len(value) > most {
-		return value[:most] + "…"
+	const maxLen = 24
+	if len(value) > maxLen {
+		return value[:maxLen] + "…"
 	}
 	return strconv.Quote(value)
 }

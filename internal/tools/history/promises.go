@@ -15,8 +15,8 @@ const (
 	promiseObject       = "requests to an object are linearizable"
 	promiseSource       = "reads return only values that were written"
 	promiseUnique       = "no two writes have the same version"
-	promiseForward      = "versions never decrease"
-	promiseKept         = "no acknowledged write is missing at the end"
+	promiseMonotonic    = "versions never decrease"
+	promiseDurable      = "no acknowledged write is missing at the end"
 	promiseCounter      = "a counter is the sum of its increments"
 	promiseSession      = "session reads reflect the session's earlier operations"
 	promiseBounded      = "bounded reads are no staler than requested"
@@ -28,7 +28,7 @@ func brokenPromises(key string, h History, o Options) []Problem {
 	h = h.ByCall()
 	var out []Problem
 	for _, check := range []func(History, Options) *Problem{
-		checkSources, checkVersions, checkForward, checkKept, checkCounter, checkSessions, checkBounded,
+		checkSources, checkVersions, checkMonotonic, checkDurable, checkCounter, checkSessions, checkBounded,
 	} {
 		if p := check(h, o); p != nil {
 			p.Key = key
@@ -119,7 +119,7 @@ func checkVersions(h History, _ Options) *Problem {
 // checkMonotonic verifies that versions never decrease in real time. A linearizable read must
 // return at least the highest version seen by any write or linearizable read that completed before
 // its call, and a write must return a higher version than that.
-func checkForward(h History, _ Options) *Problem {
+func checkMonotonic(h History, _ Options) *Problem {
 	ended := h.without(func(op Op) bool { return shown(op) == 0 || !op.Level.Linearizes() })
 	slices.SortStableFunc(ended, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
 	var newest Op
@@ -137,7 +137,7 @@ func checkForward(h History, _ Options) *Problem {
 			continue
 		}
 		if v < minVersion || written(op) == minVersion {
-			return broken(promiseForward, []Op{newest, op},
+			return broken(promiseMonotonic, []Op{newest, op},
 				"version %d existed before the call, but the reply has version %d", minVersion, v)
 		}
 	}
@@ -168,7 +168,7 @@ func finalRead(h History) (Op, bool) {
 }
 
 // checkDurable verifies that the final read reflects the newest acknowledged write, or a later one.
-func checkKept(h History, _ Options) *Problem {
+func checkDurable(h History, _ Options) *Problem {
 	read, ok := finalRead(h)
 	if !ok {
 		return nil
@@ -189,9 +189,9 @@ func checkKept(h History, _ Options) *Problem {
 	case v == 0, !read.Found && (newest.Kind == Delete || maybeDeleted), read.Found && read.Version == 0:
 		return nil
 	case !read.Found:
-		return broken(promiseKept, []Op{newest, read}, "the entry is missing, but no client deleted it")
+		return broken(promiseDurable, []Op{newest, read}, "the entry is missing, but no client deleted it")
 	case read.Version < v:
-		return broken(promiseKept, []Op{newest, read},
+		return broken(promiseDurable, []Op{newest, read},
 			"version %d was acknowledged, but the final version is %d", v, read.Version)
 	}
 	return nil

@@ -61,7 +61,7 @@ func (p Problem) String() string {
 	}
 	ops := p.Ops.ByCall()
 	for _, op := range ops {
-		fmt.Fprintf(&b, "  %10s – %-10s  %s\n", moment(op.Call), moment(op.Return), op)
+		fmt.Fprintf(&b, "  %10s – %-10s  %s\n", formatTime(op.Call), formatTime(op.Return), op)
 	}
 	return b.String()
 }
@@ -78,7 +78,7 @@ func (p Problem) WriteHTML(w io.Writer) error {
 }
 
 // formatTime formats a timestamp in milliseconds, with microsecond precision.
-func moment(ns int64) string {
+func formatTime(ns int64) string {
 	if ns == Open {
 		return "…"
 	}

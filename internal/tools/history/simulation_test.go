@@ -14,10 +14,10 @@ import (
 // is certain to be visible in the history, so that no operation with an unknown outcome can explain
 // it away. The field shown counts how often it was triggered.
 type simulation struct {
-	rng    *rand.Rand
-	bug    string
-	levels []Level
-	silent bool // omit versions from replies
+	rng        *rand.Rand
+	bug        string
+	levels     []Level
+	noVersions bool // omit versions from replies
 
 	now     int64
 	index   uint64
@@ -51,7 +51,7 @@ type simClient struct {
 
 const (
 	simKeys    = 3
-	simTurns   = 900
+	simSteps   = 900
 	simClients = 5
 	observer   = 90 // client number used for the read that exposes a bug
 )
@@ -68,19 +68,19 @@ func newSimulation(seed uint64, bug string) *simulation {
 }
 
 func (s *simulation) run() History {
-	for range simTurns {
-		s.turn(s.rng.IntN(simClients))
+	for range simSteps {
+		s.advance(s.rng.IntN(simClients))
 	}
 	for i := range s.clients {
 		for s.clients[i].op >= 0 {
-			s.turn(i)
+			s.advance(i)
 		}
 	}
 	for n := range simKeys {
 		s.observe(fmt.Sprint("register-", n))
 		s.observe(fmt.Sprint("counter-", n))
 	}
-	if s.silent {
+	if s.noVersions {
 		for i := range s.h {
 			s.h[i].Version = 0
 		}
@@ -93,7 +93,7 @@ func (s *simulation) chance(n int) bool { return s.rng.IntN(n) == 0 }
 
 // triggers decides whether the given bug occurs now. The caller passes shows to indicate whether
 // the bug would be visible in the history; if not, it never occurs.
-func (s *simulation) strikes(bug string, shows bool) bool {
+func (s *simulation) triggers(bug string, shows bool) bool {
 	if s.bug != bug || !shows || !s.chance(6) {
 		return false
 	}
@@ -101,7 +101,7 @@ func (s *simulation) strikes(bug string, shows bool) bool {
 	return true
 }
 
-func (s *simulation) turn(i int) {
+func (s *simulation) advance(i int) {
 	s.now++
 	switch c := &s.clients[i]; {
 	case c.op < 0:
@@ -168,7 +168,7 @@ func (s *simulation) lose(c *simClient, op Op) {
 		}
 	case c.wrote > 0 && c.wrote == len(list)-1:
 		before := list[c.wrote-1]
-		if s.strikes("lost acknowledged write", before.present && before.acked > 0 && before.acked < op.Call) {
+		if s.triggers("lost acknowledged write", before.present && before.acked > 0 && before.acked < op.Call) {
 			s.entries[op.Key] = append(list, before)
 			s.observe(op.Key)
 		}
@@ -190,7 +190,7 @@ func (s *simulation) observe(key string) {
 
 func (s *simulation) draw(c *simClient) Op {
 	op := Op{Kind: []Kind{Get, Get, Get, Put, Put, Put, Increment, Increment, Delete, CompareAndPut}[s.rng.IntN(10)]}
-	if op.Kind == CompareAndPut && s.silent {
+	if op.Kind == CompareAndPut && s.noVersions {
 		op.Kind = Put
 	}
 	name := "register"
@@ -230,7 +230,7 @@ func (s *simulation) last(key string) simEntry {
 func (s *simulation) write(c *simClient, key string, present bool, value string) uint64 {
 	s.index++
 	version := s.index
-	if last := s.last(key); s.strikes("version used twice", last.acked > 0 && !c.lost) {
+	if last := s.last(key); s.triggers("version used twice", last.acked > 0 && !c.lost) {
 		version = last.version
 	}
 	s.entries[key] = append(s.entries[key], simEntry{present, value, version, 0})
@@ -271,7 +271,7 @@ func (s *simulation) compareAndPut(c *simClient, op Op) Reply {
 	old := show(s.last(op.Key))
 	// A delete with an unknown outcome could explain a missing entry.
 	shows := !c.lost && s.last(op.Key).acked > 0 && op.Expect != 0
-	if old.Version != op.Expect && !s.strikes("compare-and-put without the comparison", shows) {
+	if old.Version != op.Expect && !s.triggers("compare-and-put without the comparison", shows) {
 		return Reply{Outcome: OK, Version: old.Version}
 	}
 	return Reply{Outcome: OK, Found: true, Version: s.write(c, op.Key, true, op.Value)}
@@ -282,7 +282,7 @@ func (s *simulation) increment(c *simClient, op Op) Reply {
 	n, _ := strconv.ParseInt(s.last(op.Key).value, 10, 64)
 	n++
 	version := s.write(c, op.Key, true, formatInt(n))
-	if s.strikes("double increment", !c.lost && s.pending[op.Key] == 0) {
+	if s.triggers("double increment", !c.lost && s.pending[op.Key] == 0) {
 		n++
 		version = s.write(c, op.Key, true, formatInt(n))
 	}
@@ -298,17 +298,17 @@ func (s *simulation) read(c *simClient, op Op) Reply {
 			must = n
 		}
 	}
-	if old := s.rng.IntN(must + 1); s.strikes("stale read", old < must && list[old].present) {
+	if old := s.rng.IntN(must + 1); s.triggers("stale read", old < must && list[old].present) {
 		return show(list[old])
 	}
 	if op.Level != Linearizable {
 		return show(list[must+s.rng.IntN(len(list)-must)]) // as a lagging replica would
 	}
 	register := op.Key[0] == 'r'
-	if s.strikes("read of a rejected write", register) {
+	if s.triggers("read of a rejected write", register) {
 		return s.phantom(op, Reply{Outcome: Failed}, s.now)
 	}
-	if s.settled(op.Key, call) && s.strikes("read of a write that is then lost", register) {
+	if s.settled(op.Key, call) && s.triggers("read of a write that is then lost", register) {
 		reply := s.phantom(op, Reply{Outcome: Unknown}, Open)
 		s.now++
 		s.h[c.op].Return = s.now

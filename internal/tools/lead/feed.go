@@ -124,7 +124,7 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err er
 // replica deletes its own libraries when it loads a snapshot.
 func (r *replica) addMetadata(ctx context.Context, w *rdb.Writer) error {
 	meta, unread := metadata.Read(ctx, r.o.Client)
-	r.tellLeftOut(append(unread, meta.UnknownToRedis()...))
+	r.reportLeftOut(append(unread, meta.UnknownToRedis()...))
 	r.libraries = meta.Libraries
 	return meta.WriteRDB(w)
 }
@@ -133,7 +133,7 @@ func (r *replica) addMetadata(ctx context.Context, w *rdb.Writer) error {
 // called periodically, because watches do not report metadata changes.
 func (r *replica) followMetadata(ctx context.Context) {
 	meta, unread := metadata.Read(ctx, r.o.Client)
-	r.tellLeftOut(append(unread, meta.UnknownToRedis()...))
+	r.reportLeftOut(append(unread, meta.UnknownToRedis()...))
 	if meta.Libraries != nil && !slices.EqualFunc(meta.Libraries, r.libraries, bytes.Equal) {
 		r.send("FUNCTION", "RESTORE", string(rdb.DumpLibraries(meta.Libraries)), "FLUSH")
 		r.libraries = meta.Libraries
@@ -141,7 +141,7 @@ func (r *replica) followMetadata(ctx context.Context) {
 }
 
 // reportLeftOut logs the items in missing that were not already missing on the previous call.
-func (r *replica) tellLeftOut(missing []string) {
+func (r *replica) reportLeftOut(missing []string) {
 	for _, what := range missing {
 		if !slices.Contains(r.leftOut, what) {
 			r.o.Tell("replica %s: left out: %s", r.conn.RemoteAddr(), what)

@@ -65,10 +65,10 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 
 // A replica is the connection to one Redis or Valkey replica.
 type replica struct {
-	o       *Options
-	conn    net.Conn
-	w       *bufio.Writer
-	trusted bool
+	o             *Options
+	conn          net.Conn
+	w             *bufio.Writer
+	authenticated bool
 	// valkey is true for Valkey 9 or later, which has its own encoding for hashes with expiring
 	// fields.
 	valkey bool
@@ -92,7 +92,7 @@ func (r *replica) serve(ctx context.Context) error {
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { _ = r.conn.Close() })()
 	defer r.conn.Close()
-	r.trusted = r.o.Password == ""
+	r.authenticated = r.o.Password == ""
 	parser := resp.Parser{Limits: resp.UnauthenticatedLimits()}
 	buf := make([]byte, 0, 4096)
 	for {
@@ -135,18 +135,18 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 		}
 		return nil
 	case is("auth"):
-		r.trusted = subtle.ConstantTimeCompare(args[len(args)-1], []byte(r.o.Password)) == 1
-		if !r.trusted {
+		r.authenticated = subtle.ConstantTimeCompare(args[len(args)-1], []byte(r.o.Password)) == 1
+		if !r.authenticated {
 			reply = "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 		}
-	case !r.trusted:
+	case !r.authenticated:
 		reply = "-NOAUTH Authentication required.\r\n"
 	case is("ping"):
 		reply = "+PONG\r\n"
 	case is("psync"), is("sync"):
 		r.synced = true
-		marked := is("psync") // evaluate now: the next command overwrites args
-		go func() { cancel(r.feed(ctx, marked)) }()
+		psync := is("psync") // evaluate now: the next command overwrites args
+		go func() { cancel(r.feed(ctx, psync)) }()
 		return nil
 	case is("replconf"):
 		r.options(args[1:])

@@ -18,7 +18,7 @@ func Check(txns []Txn) []Problem {
 	}
 	g := newGraph(c.txns, c.committed)
 	for _, l := range c.lists {
-		c.checkPlaces(l)
+		c.checkPositions(l)
 		c.addEdges(g, l)
 	}
 	if cycle := g.shortestCycle(); cycle != nil {
@@ -49,17 +49,17 @@ func newChecker(txns []Txn) *checker {
 
 // A list holds the operations on one key and the order of its values.
 type list struct {
-	key     string
-	appends []use
-	reads   []use       // successful reads only
-	writer  map[int]int // transaction that appended each value
-	order   []int       // result of the longest read
-	longest int         // transaction that performed the longest read
-	place   map[int]int // index of each value in order
+	key      string
+	appends  []opRef
+	reads    []opRef     // successful reads only
+	writer   map[int]int // transaction that appended each value
+	order    []int       // result of the longest read
+	longest  int         // transaction that performed the longest read
+	position map[int]int // index of each value in order
 }
 
 // An opRef is an operation together with its transaction and its index in that transaction.
-type use struct {
+type opRef struct {
 	*Op
 	txn, index int
 }
@@ -70,10 +70,10 @@ func (c *checker) collect() {
 		t := &c.txns[i]
 		c.committed[i] = t.Outcome == history.OK
 		for j := range t.Ops {
-			u := use{&t.Ops[j], i, j}
+			u := opRef{&t.Ops[j], i, j}
 			l := c.byName[u.Key]
 			if l == nil {
-				l = &list{key: u.Key, writer: map[int]int{}, place: map[int]int{}}
+				l = &list{key: u.Key, writer: map[int]int{}, position: map[int]int{}}
 				c.byName[u.Key] = l
 				c.lists = append(c.lists, l)
 			}
@@ -102,8 +102,8 @@ func (c *checker) findOrder(l *list) {
 		}
 	}
 	for i, value := range l.order {
-		_, twice := l.place[value]
-		l.place[value] = i
+		_, twice := l.position[value]
+		l.position[value] = i
 		switch writer, known := l.writer[value]; {
 		case !known:
 			c.report(Invented, l, []int{l.longest}, "no transaction appended %d to %s", value, l.key)
@@ -120,13 +120,13 @@ func (c *checker) findOrder(l *list) {
 
 // checkPositions checks that no acknowledged append was lost, and that the position of each value
 // is consistent with the append's reply and with the other operations in its transaction.
-func (c *checker) checkPlaces(l *list) {
+func (c *checker) checkPositions(l *list) {
 	for _, a := range l.appends {
 		t := &c.txns[a.txn]
 		if t.Outcome != history.OK {
 			continue
 		}
-		place, seen := l.place[a.Value]
+		place, seen := l.position[a.Value]
 		if !seen {
 			place = len(l.order)
 			if n := len(l.reads); n > 0 && c.txns[l.reads[n-1].txn].Call > t.Return {
@@ -156,7 +156,7 @@ func (l *list) follows(op *Op, place int) bool {
 	if op.Reads() {
 		return len(op.List) > place
 	}
-	own, seen := l.place[op.Value]
+	own, seen := l.position[op.Value]
 	return !seen || own > place
 }
 
@@ -165,7 +165,7 @@ func (c *checker) addEdges(g *graph, l *list) {
 	// Committed values that no read returned must come after all the values in l.order.
 	var unseen []int
 	for _, a := range l.appends {
-		if _, seen := l.place[a.Value]; !seen && c.committed[a.txn] {
+		if _, seen := l.position[a.Value]; !seen && c.committed[a.txn] {
 			unseen = append(unseen, a.Value)
 		}
 	}

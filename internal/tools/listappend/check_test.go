@@ -95,7 +95,7 @@ func TestProblem_ExplainsEachEdgeOfACycle(t *testing.T) {
 // TestCheck_AgreesWithBruteForce compares Check with an exhaustive search over all serial orders.
 // The histories come from a store without isolation, in which the operations of different
 // transactions interleave freely.
-func TestCheck_AgreesWithASearchThroughAllOrders(t *testing.T) {
+func TestCheck_AgreesWithBruteForce(t *testing.T) {
 	legal := 0
 	const histories = 3000
 	for seed := range uint64(histories) {

@@ -70,7 +70,7 @@ func (g *graph) add(e edge) {
 // candidates returns the transactions that are part of a cycle or reachable from one. It runs a
 // topological sort (Kahn 1962), repeatedly removing nodes that have no incoming edges, and returns
 // the nodes that remain.
-func (g *graph) suspects() (left []int) {
+func (g *graph) candidates() (left []int) {
 	// To keep the number of edges linear, real time is modeled as a chain of extra nodes. Node n+i
 	// represents the instant just before transaction i was called, and has edges to i and to n+i+1.
 	n := len(g.edges)
@@ -119,7 +119,7 @@ const searchSteps = 50_000_000
 // shortestCycle returns the edges of the shortest cycle, or nil if there is no cycle.
 func (g *graph) shortestCycle() (best []edge) {
 	s := search{graph: g, via: make([]edge, len(g.edges)), round: make([]int, len(g.edges))}
-	for _, start := range g.suspects() {
+	for _, start := range g.candidates() {
 		if len(best) == 2 || (best != nil && s.steps > searchSteps) {
 			break
 		}

@@ -34,7 +34,7 @@ func CheckPrefix(txns []Txn, state Txn) []Problem {
 		}
 	}
 	for _, l := range c.lists {
-		l.reads = slices.DeleteFunc(l.reads, func(r use) bool { return r.txn != at && !c.txns[r.txn].writes() })
+		l.reads = slices.DeleteFunc(l.reads, func(r opRef) bool { return r.txn != at && !c.txns[r.txn].writes() })
 		c.addEdges(g, l)
 	}
 	if cycle := g.shortestCycle(); cycle != nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestEntries_HaveBloomFiltersAsPayloads(t *testing.T) {
+func TestEntries_ReturnsBloomFiltersAsPayloads(t *testing.T) {
 	db := openNode(t)
 	if _, err := db.DoRaw(t.Context(), bytes.Fields([]byte("BF.MADD k a b")), false, 2); err != nil {
 		t.Fatal(err)

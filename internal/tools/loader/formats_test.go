@@ -49,7 +49,7 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 	}
 }
 
-func TestFormats_LineAboveTheLimitIsNamedAndTheNextOneRead(t *testing.T) {
+func TestFormats_OverlongLineIsReportedAndSkipped(t *testing.T) {
 	const limit = 100_000 // larger than the reader's buffer
 	for _, c := range []struct {
 		format Format
@@ -73,13 +73,13 @@ func TestFormats_LineAboveTheLimitIsNamedAndTheNextOneRead(t *testing.T) {
 	}
 }
 
-func TestFormats_DamagedCompressionIsAnError(t *testing.T) {
+func TestFormats_CorruptCompressionIsAnError(t *testing.T) {
 	if _, err := NewInput(strings.NewReader("\x1F\x8Bnot really"), Options{Name: "f.gz"}); err == nil {
 		t.Fatal("NewInput() with a corrupt gzip header succeeded, want an error")
 	}
 }
 
-func TestDetectFormat_RecognisesEachFormat(t *testing.T) {
+func TestDetectFormat_RecognizesEachFormat(t *testing.T) {
 	for name, want := range map[string]Format{
 		"a.jsonl": JSONL, "a.NDJSON.gz": JSONL, "a.rdb.zst": RDB, "dir.csv/a.rdb": RDB,
 		"words.txt": Lines, "words": Auto, "/usr/share/dict/american-english": Auto, "-": Auto,

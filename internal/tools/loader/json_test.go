@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-func TestTypedJSON_HasDocumentsAsTheyAre(t *testing.T) {
+func TestTypedJSON_PreservesDocuments(t *testing.T) {
 	for _, text := range []string{`{"b":9007199254740993,"a":[1.0]}`, `null`, `"text"`} {
 		v := rdb.JSON([]byte(text))
 		name, readable, err := typedJSON(rdb.Dump(&v))

@@ -80,7 +80,7 @@ type Progress struct {
 
 // Completed returns the number of leading input records that are known to have been stored or
 // rejected. To resume an interrupted load, pass this number as LoadOptions.Skip.
-func (p *Progress) Sure() int64 {
+func (p *Progress) Completed() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.open) > 0 {
@@ -119,10 +119,10 @@ func Load(ctx context.Context, in Reader, o LoadOptions, p *Progress) error {
 	l := &load{o: o, p: p}
 	ctx, l.cancel = context.WithCancelCause(ctx)
 	defer l.cancel(nil)
-	full := make(chan *batch)
-	l.free = make(chan *batch, l.o.Concurrency+2)
+	full := make(chan *recordBatch)
+	l.free = make(chan *recordBatch, l.o.Concurrency+2)
 	for range cap(l.free) {
-		l.free <- &batch{}
+		l.free <- &recordBatch{}
 	}
 	var workers sync.WaitGroup
 	for range l.o.Concurrency {
@@ -147,27 +147,27 @@ type load struct {
 	o      LoadOptions
 	p      *Progress
 	cancel context.CancelCauseFunc
-	free   chan *batch // pool that bounds the batches in memory
+	free   chan *recordBatch // pool that bounds the batches in memory
 
 	badMu sync.Mutex // serializes OnBad and OnPresent
 }
 
 // A recordBatch is a group of records that are written together. It owns the buffer that holds
 // their keys and values.
-type batch struct {
+type recordBatch struct {
 	records []Record
 	bytes   []byte
 	first   int64 // number of input records that precede this batch
 }
 
-func (b *batch) reset() {
+func (b *recordBatch) reset() {
 	b.records = b.records[:0]
 	b.bytes = b.bytes[:0]
 }
 
 // add appends a copy of r to the batch, with prefix prepended to its key. If the buffer is
 // reallocated, earlier records remain valid because they still refer to the old array.
-func (b *batch) add(prefix string, r Record) {
+func (b *recordBatch) add(prefix string, r Record) {
 	start := len(b.bytes)
 	if prefix == "" {
 		b.bytes = append(b.bytes, r.Key...)
@@ -183,8 +183,8 @@ func (b *batch) add(prefix string, r Record) {
 
 // read reads records from in, groups them into batches and sends the batches to full. It is the
 // only user of in.
-func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
-	var b *batch
+func (l *load) read(ctx context.Context, in Reader, full chan<- *recordBatch) error {
+	var b *recordBatch
 	var r Record
 	n := int64(0) // number of records read
 	send := func() bool {
@@ -284,14 +284,14 @@ func (l *load) present(key []byte) {
 }
 
 // store writes one batch, retrying for as long as the Retry option allows.
-func (l *load) store(ctx context.Context, b *batch) {
-	var refused []*LineError // from the latest attempt only; a retry resends all records
+func (l *load) store(ctx context.Context, b *recordBatch) {
+	var rejected []*LineError // from the latest attempt only; a retry resends all records
 	fail := func(i int, err error) {
 		r := &b.records[i]
 		if r.written && errors.Is(err, ErrPresent) {
 			return
 		}
-		refused = append(refused, &LineError{
+		rejected = append(rejected, &LineError{
 			File:   l.o.Name,
 			Line:   r.Line,
 			Offset: r.Offset,
@@ -300,7 +300,7 @@ func (l *load) store(ctx context.Context, b *batch) {
 		})
 	}
 	for attempt := 1; ; attempt++ {
-		refused = refused[:0]
+		rejected = rejected[:0]
 		err := l.o.Store(ctx, b.records, fail)
 		if err == nil {
 			break
@@ -314,7 +314,7 @@ func (l *load) store(ctx context.Context, b *batch) {
 		}
 	}
 	stopped := false
-	for _, err := range refused {
+	for _, err := range rejected {
 		if errors.Is(err, ErrPresent) {
 			l.present(err.Key)
 		} else if l.bad(err) {
@@ -325,6 +325,6 @@ func (l *load) store(ctx context.Context, b *batch) {
 	if !stopped {
 		l.p.stored(b.first)
 	}
-	l.p.Loaded.Add(int64(len(b.records) - len(refused)))
+	l.p.Loaded.Add(int64(len(b.records) - len(rejected)))
 	l.p.Bytes.Add(int64(len(b.bytes)))
 }

@@ -17,7 +17,7 @@ type memory struct {
 	mu      sync.Mutex
 	values  map[string]string
 	ttl     map[string]int64
-	refuse  func(key string) error
+	reject  func(key string) error
 	failing int // number of upcoming batches that fail midway
 }
 
@@ -29,8 +29,8 @@ func (m *memory) store(_ context.Context, batch []Record, fail func(int, error))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i, r := range batch {
-		if m.refuse != nil {
-			if err := m.refuse(string(r.Key)); err != nil {
+		if m.reject != nil {
+			if err := m.reject(string(r.Key)); err != nil {
 				fail(i, err)
 				continue
 			}
@@ -85,7 +85,7 @@ func TestLoad_StoresEveryRecordOnce(t *testing.T) {
 	}
 }
 
-func TestLoad_StopsAtABadLineWithAllBeforeItStored(t *testing.T) {
+func TestLoad_StopsAtBadLineAndStoresEarlierRecords(t *testing.T) {
 	m := newMemory()
 	_, err := loadText(t, thirdIsBad, JSONL, m, nil)
 	var bad *LineError
@@ -97,9 +97,9 @@ func TestLoad_StopsAtABadLineWithAllBeforeItStored(t *testing.T) {
 	}
 }
 
-func TestLoad_SkipsBadLinesAndRefusedRecordsAndNamesThem(t *testing.T) {
+func TestLoad_SkipsAndReportsBadLinesAndRejectedRecords(t *testing.T) {
 	m := newMemory()
-	m.refuse = func(key string) error {
+	m.reject = func(key string) error {
 		if key == "b" {
 			return errors.New("not today")
 		}
@@ -121,9 +121,9 @@ func TestLoad_SkipsBadLinesAndRefusedRecordsAndNamesThem(t *testing.T) {
 	}
 }
 
-func TestLoad_StopsAtARefusedRecordAndNamesItsLine(t *testing.T) {
+func TestLoad_StopsAtRejectedRecordAndReportsItsLine(t *testing.T) {
 	m := newMemory()
-	m.refuse = func(key string) error {
+	m.reject = func(key string) error {
 		if key == "key500" {
 			return errors.New("not today")
 		}
@@ -172,7 +172,7 @@ func TestLoad_NormalizesExpiry(t *testing.T) {
 	}
 }
 
-func TestLoad_EndsWhenItsContextDoes(t *testing.T) {
+func TestLoad_StopsWhenCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	in, err := NewInput(endless{}, Options{Name: "f", Format: Lines})
 	if err != nil {

@@ -51,7 +51,7 @@ func manyPieces(t rdb.Type) *rdb.Value {
 	return v
 }
 
-func TestPieces_EachTypeIsTheSameInPieces(t *testing.T) {
+func TestPieces_EachTypeRoundTrips(t *testing.T) {
 	db := openNode(t)
 	for kind := rdb.List; kind <= rdb.StreamType; kind++ {
 		want := manyPieces(kind)
@@ -69,7 +69,7 @@ func TestPieces_EachTypeIsTheSameInPieces(t *testing.T) {
 	}
 }
 
-func TestPieces_StreamIsReadInPiecesAsDumpReturnsIt(t *testing.T) {
+func TestPieces_StreamMatchesDump(t *testing.T) {
 	k := &remoteKey{ctx: t.Context(), db: openNode(t), key: []byte("large")}
 	stream := manyPieces(rdb.StreamType)
 	stream.Stream.Groups = nil

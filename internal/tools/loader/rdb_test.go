@@ -35,7 +35,7 @@ func TestRDB_SnapshotForRedisHasEachKeyOnce(t *testing.T) {
 }
 
 func TestRDB_PrefixLeavesAKeyInItsDatabase(t *testing.T) {
-	var b batch
+	var b recordBatch
 	b.add("old:", Record{Key: database.AppendKey(nil, 3, []byte("a"))})
 	if db, key := database.Split(b.records[0].Key); db != 3 || string(key) != "old:a" {
 		t.Errorf("prefixed key is in database %d with name %q, want 3 and old:a", db, key)

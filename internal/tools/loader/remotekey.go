@@ -37,8 +37,8 @@ func (k *remoteKey) do(readOnly bool, args [][]byte) (v resp.Value) {
 
 // ignore clears k.err if it is an error reply that starts with prefix, and reports whether it did.
 func (k *remoteKey) ignore(prefix string) bool {
-	refused, ok := k.err.(resp.ServerError)
-	if ok = ok && strings.HasPrefix(string(refused), prefix); ok {
+	reply, ok := k.err.(resp.ServerError)
+	if ok = ok && strings.HasPrefix(string(reply), prefix); ok {
 		k.err = nil
 	}
 	return ok

@@ -52,7 +52,7 @@ func anyBytes() *rapid.Generator[[]byte] {
 	)
 }
 
-func TestDump_WhatIsDumpedIsLoadedByteByByte(t *testing.T) {
+func TestDump_RoundTripsExactly(t *testing.T) {
 	const f = JSONL
 	for _, extension := range []string{"", ".gz", ".zst"} {
 		t.Run(string(f)+extension, func(t *testing.T) {
@@ -96,7 +96,7 @@ func TestDump_WhatIsDumpedIsLoadedByteByByte(t *testing.T) {
 	}
 }
 
-func TestDump_GetsItsNameOnlyWhenItIsWhole(t *testing.T) {
+func TestDump_IsRenamedOnlyOnCommit(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "dump.jsonl")
 	record := Record{Key: []byte("k"), Value: []byte("v")}

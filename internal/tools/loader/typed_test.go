@@ -19,7 +19,7 @@ const typedLines = `{"key":"l","value_type":"list","value":["a","","b"],"expire_
 {"key":"text","value":"v"}
 `
 
-func TestTypedValues_KeepTheirForm(t *testing.T) {
+func TestTypedValues_RoundTrip(t *testing.T) {
 	for _, format := range []Format{JSONL, RDB} {
 		in, err := NewInput(strings.NewReader(typedLines), Options{Name: "x.jsonl"})
 		if err != nil {
@@ -61,7 +61,7 @@ func copyAll(t *testing.T, in Reader, out io.Writer, f Format) {
 	}
 }
 
-func TestTypedValues_WhatJSONCannotHoldIsAPayload(t *testing.T) {
+func TestTypedValues_FallBackToDumpPayload(t *testing.T) {
 	payload := rdb.Dump(&rdb.Value{Type: rdb.Set, Elements: []rdb.Element{{Key: []byte{0xff}}}})
 	var file bytes.Buffer
 	w := newJSONLWriter(&file)

@@ -130,7 +130,7 @@ func merge(into, from *keystats.Tally) {
 
 // Progress returns the number of keys counted so far and the fraction of the key space that has
 // been scanned, from 0 to 1.
-func (s *Scan) Progress() (keys int64, share float64) {
+func (s *Scan) Progress() (keys int64, fraction float64) {
 	keys = s.finished.Total().Keys + s.current.Total().Keys
 	return keys, (float64(s.finishedSlots) + s.currentSlots) / keystats.Slots
 }

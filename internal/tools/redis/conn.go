@@ -31,7 +31,7 @@ type Conn struct {
 	*resp.ReplyReader
 	out     []byte // commands buffered until the next Flush
 	timeout time.Duration
-	end     func() bool
+	stop    func() bool
 }
 
 // Dial connects to the server and authenticates. The connection is closed when ctx is done.
@@ -60,7 +60,7 @@ func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 		nc = tls.Client(nc, config)
 	}
 	c := &Conn{Conn: nc, ReplyReader: resp.NewReplyReader(nc), timeout: timeout}
-	c.end = context.AfterFunc(ctx, func() { _ = nc.Close() })
+	c.stop = context.AfterFunc(ctx, func() { _ = nc.Close() })
 	if s.Password != "" {
 		login := []string{"AUTH", s.Username, s.Password}
 		if s.Username == "" {
@@ -86,7 +86,7 @@ func (s *Server) Do(ctx context.Context, args ...string) (resp.Value, error) {
 
 // Close closes the connection.
 func (c *Conn) Close() error {
-	c.end()
+	c.stop()
 	return c.Conn.Close()
 }
 
@@ -129,14 +129,14 @@ func (c *Conn) Flush() error {
 // Do sends a command and returns its reply. An error reply is returned as a resp.ServerError.
 func (c *Conn) Do(args ...string) (resp.Value, error) {
 	c.Send(args...)
-	return c.Answer()
+	return c.AwaitReply()
 }
 
 // StartTimeout sets the connection's read and write deadline to Server.Timeout from now.
 func (c *Conn) StartTimeout() error { return c.SetDeadline(time.Now().Add(c.timeout)) }
 
 // AwaitReply flushes the output buffer and reads one reply.
-func (c *Conn) Answer() (v resp.Value, err error) {
+func (c *Conn) AwaitReply() (v resp.Value, err error) {
 	if err := c.StartTimeout(); err != nil {
 		return v, err
 	}
@@ -151,16 +151,16 @@ func (c *Conn) Answer() (v resp.Value, err error) {
 
 // AwaitReplies is like AwaitReply but reads n replies. If some of them are error replies, it still
 // returns all n, along with the first such error. On any other error, it returns no replies.
-func (c *Conn) Answers(n int) (all []resp.Value, refusal error) {
+func (c *Conn) AwaitReplies(n int) (all []resp.Value, replyErr error) {
 	for range n {
-		v, err := c.Answer()
+		v, err := c.AwaitReply()
 		if err != nil && v.Err() == nil {
 			return nil, err
 		}
 		all = append(all, v)
-		refusal = cmp.Or(refusal, err)
+		replyErr = cmp.Or(replyErr, err)
 	}
-	return all, refusal
+	return all, replyErr
 }
 
 // Setting returns the value of a configuration parameter, using CONFIG GET.
@@ -190,7 +190,7 @@ func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error
 	for range n {
 		c.Send("RANDOMKEY")
 	}
-	replies, err := c.Answers(n)
+	replies, err := c.AwaitReplies(n)
 	if err != nil {
 		return nil, err
 	}

@@ -77,11 +77,11 @@ func (l *Link) begin() error {
 		return err
 	}
 	l.in = bufio.NewReaderSize(l.Conn.Conn, 64<<10)
-	answer, err := l.line()
+	reply, err := l.line()
 	if err != nil {
 		return err
 	}
-	words := strings.Fields(answer)
+	words := strings.Fields(reply)
 	switch {
 	case len(words) == 3 && words[0] == "+FULLRESYNC":
 		l.Full = true
@@ -96,7 +96,7 @@ func (l *Link) begin() error {
 		}
 		return nil
 	}
-	return fmt.Errorf("PSYNC: %w", resp.ServerError(strings.TrimPrefix(answer, "-")))
+	return fmt.Errorf("PSYNC: %w", resp.ServerError(strings.TrimPrefix(reply, "-")))
 }
 
 // snapshot reads the snapshot's header, which gives either its length or its EOF mark.

@@ -66,7 +66,7 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 			i++
 			line.args = []string{args[i]}
 		}
-		if flag != nil && !line.needsRulesOfRedis(isWord(i+1)) {
+		if flag != nil && !line.needsRedisRules(isWord(i+1)) {
 			others = append(others, line.forServer()...)
 			continue
 		}
@@ -81,7 +81,7 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 
 // needsRedisRules reports whether the converter must handle this flag even though the server
 // defines a flag with the same name.
-func (l *Line) needsRulesOfRedis(wordsFollow bool) bool {
+func (l *Line) needsRedisRules(wordsFollow bool) bool {
 	switch l.Name {
 	case "requirepass":
 		// The server's own error message would reveal the second word of the password.

@@ -217,14 +217,14 @@ func (c *converter) convertPlainLines() {
 		case name == "loadmodule":
 			judgeModule(line)
 		case name == "sentinel": // has no value when given as a flag
-		case withoutCounterpart[name] != "" && slices.Contains([]string{"", "0", "no", "no one"}, strings.ToLower(value)):
+		case unsupported[name] != "" && slices.Contains([]string{"", "0", "no", "no one"}, strings.ToLower(value)):
 			line.judge(NotNeeded, "it is off")
 		}
 	}
 	for name := range strings.FieldsSeq(sameMeaning + " loglevel availability-zone databases") {
 		c.last(name)
 	}
-	for name := range withoutCounterpart {
+	for name := range unsupported {
 		c.last(name)
 	}
 }

@@ -16,7 +16,7 @@ const (
 
 // unsupported maps each directive that enables a feature missing from VegaDB to an explanation.
 // Such a directive is accepted only if it turns the feature off. The map must not be modified.
-var withoutCounterpart = map[string]string{
+var unsupported = map[string]string{
 	"replicaof":             useCluster + "; vega-client follow copies a running Redis",
 	"slaveof":               useCluster + "; vega-client follow copies a running Redis",
 	"cluster-enabled":       useCluster,
@@ -143,7 +143,7 @@ const (
 
 // explain returns the verdict and reason for a directive that does not map to any setting.
 func explain(name string) (v Verdict, reason string) {
-	if reason := withoutCounterpart[name]; reason != "" {
+	if reason := unsupported[name]; reason != "" {
 		return NotPossible, reason
 	}
 	for _, group := range unneeded {

@@ -63,13 +63,13 @@ func (f *Follower) copyFunctions(ctx context.Context) error {
 // poll runs task periodically until ctx is done. It is used for state that is not in the change
 // log. An error from task does not stop replication, and is logged only if it differs from the last
 // logged error.
-func (f *Follower) repeat(ctx context.Context, task func(context.Context) error) {
-	told := ""
+func (f *Follower) poll(ctx context.Context, task func(context.Context) error) {
+	logged := ""
 	for ctx.Err() == nil {
 		err := task(ctx)
-		if err != nil && !passes(err) && ctx.Err() == nil && err.Error() != told {
-			told = err.Error()
-			f.tell("%s", told)
+		if err != nil && !isTransient(err) && ctx.Err() == nil && err.Error() != logged {
+			logged = err.Error()
+			f.tell("%s", logged)
 		}
 		timeutil.Sleep(ctx, functionsEvery)
 	}

@@ -36,11 +36,11 @@ func (s *survey) renamed() error {
 		"follow or the switch-over needs it"
 	for _, c := range [][2]string{{"flushall", skipped}, {"flushdb", skipped}, {"swapdb", skipped}, {"config",
 		needed}, {"client", needed}, {"dump", needed}, {"psync", "the server cannot be followed, so load its snapshot (docs/migrate.md)"}} {
-		answer, err := s.c.Do("COMMAND", "INFO", c[0])
+		reply, err := s.c.Do("COMMAND", "INFO", c[0])
 		if err != nil {
 			return fmt.Errorf("renamed commands (%w)", err)
 		}
-		if len(answer.Elements) == 1 && answer.Elements[0].Null {
+		if len(reply.Elements) == 1 && reply.Elements[0].Null {
 			s.missing("%s is renamed or disabled in the old server: %s", strings.ToUpper(c[0]), c[1])
 		}
 	}
@@ -49,7 +49,7 @@ func (s *survey) renamed() error {
 
 // adminCommands lists commands that are used only by administrators and replicas, not by
 // applications.
-var forServers = []string{
+var adminCommands = []string{
 	"psync", "sync", "replconf", "replicaof", "slaveof", "bgrewriteaof", "debug",
 	"failover", "module", "lolwut", "pfselftest", "pfdebug", "restore-asking", "migrate",
 }
@@ -75,7 +75,7 @@ func (s *survey) commands() (used []string) {
 			used = append(used, name)
 		}
 		switch text := different[name]; {
-		case !has && slices.Contains(forServers, main):
+		case !has && slices.Contains(adminCommands, main):
 		case !has:
 			s.missing("%s, which was called %s times",
 				displayName(name), calls)

@@ -85,39 +85,39 @@ func (k *keyCheck) page(keys []string) error {
 
 // replies reads n replies. An error reply is returned as an error only if it indicates a missing
 // permission or command. Other error replies just mean that a key changed during the scan.
-func (k *keyCheck) replies(n int) (all []resp.Value, refusal error) {
+func (k *keyCheck) replies(n int) (all []resp.Value, replyErr error) {
 	for range n {
-		v, err := k.c.Answer()
+		v, err := k.c.AwaitReply()
 		if err != nil && v.Kind != '-' {
 			return nil, err
 		}
 		if class := resp.ErrorClass(err); class == "NOPERM" || class == "ERR" {
-			refusal = err
+			replyErr = err
 		}
 		all = append(all, v)
 	}
-	return all, refusal
+	return all, replyErr
 }
 
 func (k *keyCheck) check(key, kind string, size int64) error {
-	const refused = ", so it is not copied, and the switch-over needs --force"
+	const notCopied = ", so it is not copied, and the switch-over needs --force"
 	typ := types.Table().TypeNamed([]byte(kind))
 	switch {
 	case kind == "none":
 		return nil
 	case len(key) > wire.MaxKeyBytes:
-		k.report(key, "its name is too long"+refused)
+		k.report(key, "its name is too long"+notCopied)
 	case typ == nil:
-		k.report(key, "VegaDB has no type "+kind+refused)
+		k.report(key, "VegaDB has no type "+kind+notCopied)
 	case size > k.maxValue && store.IsBlob(typ.Kind):
-		k.report(key, "it is larger than max-value-bytes"+refused)
+		k.report(key, "it is larger than max-value-bytes"+notCopied)
 	case size > k.maxValue:
 		dump, err := k.c.Do("DUMP", key)
 		if err != nil {
 			return err
 		}
 		if v, err := rdb.Restore(dump.Bulk); err == nil && int64(v.Longest()) > k.maxValue {
-			k.report(key, "an element is larger than max-value-bytes"+refused)
+			k.report(key, "an element is larger than max-value-bytes"+notCopied)
 		}
 	}
 	return nil

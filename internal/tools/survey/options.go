@@ -27,13 +27,13 @@ func (s *survey) options(commands []string) error {
 		if err != nil {
 			return fmt.Errorf("command options (%w)", err)
 		}
-		lacking := lackingOptions(docs, types.Table().Find(name).Args)
+		unsupported := unsupportedOptions(docs, types.Table().Find(name).Args)
 		if s.info["valkey_version"] != "" && slices.Contains(fieldExpiries, name) {
-			lacking = append(lacking, "two conditions, such as XX GT")
+			unsupported = append(unsupported, "two conditions, such as XX GT")
 		}
-		if len(lacking) > 0 {
+		if len(unsupported) > 0 {
 			s.differs("%s is rejected with %s: check whether your applications use that",
-				displayName(name), strings.Join(lacking, " or "))
+				displayName(name), strings.Join(unsupported, " or "))
 		}
 	}
 	return nil
@@ -41,7 +41,7 @@ func (s *survey) options(commands []string) error {
 
 // unsupportedOptions returns the option tokens in a COMMAND DOCS reply that do not occur in
 // VegaDB's syntax for the command.
-func lackingOptions(docs resp.Value, ours []syntax.Arg) []string {
+func unsupportedOptions(docs resp.Value, ours []syntax.Arg) []string {
 	tokens := map[string]bool{}
 	addTokens(tokens, docs)
 	removeTokens(tokens, ours)

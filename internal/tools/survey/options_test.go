@@ -21,25 +21,25 @@ func list(elements ...any) (v resp.Value) {
 	return v
 }
 
-func TestLackingOptions_AreFoundAtAnyDepth(t *testing.T) {
+func TestUnsupportedOptions_AreFoundAtAnyDepth(t *testing.T) {
 	docs := list("set", list("summary", "token", "arguments", list(
 		list("name", "token", "type", "key"),
 		list("name", "condition", "arguments", list(list("token", "nx"), list("token", "IFOLDER"))),
 		list("name", "seconds", "token", "EX"),
 	)))
-	if got := lackingOptions(docs, types.Table().Find("set").Args); !slices.Equal(got, []string{"IFOLDER"}) {
+	if got := unsupportedOptions(docs, types.Table().Find("set").Args); !slices.Equal(got, []string{"IFOLDER"}) {
 		t.Errorf("unsupportedOptions(SET) = %q, want only IFOLDER", got)
 	}
 }
 
-func TestOptions_OfSubcommandsAreNotThoseOfTheirCommand(t *testing.T) {
+func TestOptions_IgnoresSubcommands(t *testing.T) {
 	word := func(text string) (v resp.Value) {
 		v.Bulk = []byte(text)
 		return v
 	}
 	field := func(name string, v resp.Value) resp.Value { return resp.Value{Elements: []resp.Value{word(name), v}} }
 	list := field("command|list", field("token", word("FILTERBY")))
-	if got := lackingOptions(field("command", field("subcommands", list)), nil); len(got) != 0 {
+	if got := unsupportedOptions(field("command", field("subcommands", list)), nil); len(got) != 0 {
 		t.Errorf("unsupportedOptions() = %q, want subcommand options to be ignored", got)
 	}
 }

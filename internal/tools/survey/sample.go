@@ -41,7 +41,7 @@ func (s *survey) sample(ctx context.Context, size int) error {
 		if err != nil {
 			return err
 		}
-		if err := s.look(keys, m); err != nil {
+		if err := s.fetchSample(keys, m); err != nil {
 			return err
 		}
 	}
@@ -55,9 +55,9 @@ func (s *survey) sample(ctx context.Context, size int) error {
 	slices.SortFunc(r.Types, func(a, b Type) int {
 		return cmp.Or(b.Keys-a.Keys, cmp.Compare(a.Name+a.Encoding, b.Name+b.Encoding))
 	})
-	share := float64(r.Keys) / float64(r.Sampled)
-	r.Needed = int64(float64(m.table.Bytes()-empty) * share)
-	r.Copying = time.Duration(float64(time.Since(began)) * share / copiesFaster)
+	scale := float64(r.Keys) / float64(r.Sampled)
+	r.Needed = int64(float64(m.table.Bytes()-empty) * scale)
+	r.Copying = time.Duration(float64(time.Since(began)) * scale / copiesFaster)
 	return ctx.Err()
 }
 
@@ -65,7 +65,7 @@ func (s *survey) sample(ctx context.Context, size int) error {
 // key individually. It was measured with 100-byte strings.
 const copiesFaster = 4
 
-func (s *survey) look(keys []string, m *measurement) error {
+func (s *survey) fetchSample(keys []string, m *measurement) error {
 	for _, key := range keys {
 		s.c.Send("TYPE", key)
 		s.c.Send("OBJECT", "ENCODING", key)
@@ -73,12 +73,12 @@ func (s *survey) look(keys []string, m *measurement) error {
 		s.c.Send("DUMP", key)
 	}
 	for _, key := range keys {
-		answers, err := s.c.Answers(4)
+		replies, err := s.c.AwaitReplies(4)
 		if err != nil {
 			return err
 		}
-		if payload := answers[3]; !payload.Null { // otherwise the key has expired
-			m.add(key, string(answers[0].Bulk), string(answers[1].Bulk), answers[2].N, payload.Bulk)
+		if payload := replies[3]; !payload.Null { // otherwise the key has expired
+			m.add(key, string(replies[0].Bulk), string(replies[1].Bulk), replies[2].N, payload.Bulk)
 		}
 	}
 	return nil

@@ -66,11 +66,11 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 	for _, section := range []string{
 		"server", "clients", "memory", "keyspace", "replication", "cluster", "commandstats",
 	} {
-		answer, err := c.Do("INFO", section)
+		reply, err := c.Do("INFO", section)
 		if err != nil {
 			return nil, err
 		}
-		for line := range strings.Lines(string(answer.Bulk)) {
+		for line := range strings.Lines(string(reply.Bulk)) {
 			if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
 				s.info[name] = value
 			}
@@ -93,8 +93,8 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 	s.role()
 	keys := func() error { return s.allKeys(o.MaxValueBytes) }
 	options := func() error { return s.options(used) }
-	for _, look := range []func() error{keys, options, s.renamed, s.modules, s.functions, s.users, s.settings} {
-		if err := look(); err != nil {
+	for _, check := range []func() error{keys, options, s.renamed, s.modules, s.functions, s.users, s.settings} {
+		if err := check(); err != nil {
 			r.Differs = append(r.Differs, "not checked: "+err.Error())
 		}
 	}
@@ -183,22 +183,22 @@ func (s *survey) functions() error {
 	if n := s.number("number_of_cached_scripts"); n > 0 {
 		s.works("%d scripts (EVAL)", n)
 	}
-	answer, err := s.c.Do("FUNCTION", "LIST")
+	reply, err := s.c.Do("FUNCTION", "LIST")
 	if err != nil {
 		return nil // the server predates Redis 7
 	}
-	if n := len(answer.Elements); n > 0 {
+	if n := len(reply.Elements); n > 0 {
 		s.works("functions (libraries: %d)", n)
 	}
 	return nil
 }
 
 func (s *survey) users() error {
-	answer, err := s.c.Do("ACL", "LIST")
+	reply, err := s.c.Do("ACL", "LIST")
 	if err != nil {
 		return fmt.Errorf("users (%w)", err)
 	}
-	if n := len(answer.Elements); n > 1 {
+	if n := len(reply.Elements); n > 1 {
 		s.differs("%d users: they are not copied, but vega-server config --from converts them along with "+
 			"the configuration", n)
 	}
@@ -207,7 +207,7 @@ func (s *survey) users() error {
 
 // settings reports the settings that have a different name or meaning in VegaDB.
 func (s *survey) settings() error {
-	for name, look := range map[string]func(value string){
+	for name, check := range map[string]func(value string){
 		"maxmemory-policy": func(value string) {
 			if value != "noeviction" {
 				s.differs("keys are evicted (%s): set eviction and memory-limit", value)
@@ -229,7 +229,7 @@ func (s *survey) settings() error {
 		if err != nil {
 			return fmt.Errorf("settings, including the Bloom filter defaults (%w)", err)
 		}
-		look(value)
+		check(value)
 	}
 	return nil
 }

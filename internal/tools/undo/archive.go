@@ -98,7 +98,7 @@ const usualDelay = 5 * time.Second
 // returns "" if there is no cause for concern.
 func (p *Plan) Warning() string {
 	warning := p.lagWarning()
-	if p.past.archive != nil && p.past.archive.LacksReports {
+	if p.past.archive != nil && p.past.archive.MissingReports {
 		return strings.TrimSpace("the archive lacks reports in progress/, so this state may lack the newest writes. " +
 			"If the archive has ever forked, the state may also mix its timelines. " + warning)
 	}

@@ -37,7 +37,7 @@ func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event:
 
 // maxRequestSkew is the largest expected difference between the time of a request and the time of
 // its record. It allows for a flush waiting up to ten seconds for a leader.
-const requestWithin = 15 * time.Second
+const maxRequestSkew = 15 * time.Second
 
 // Events returns the flushes and swaps in the change log, oldest first.
 func (p *Past) Events(ctx context.Context) ([]Event, error) {
@@ -54,7 +54,7 @@ func (p *Past) newestEvents(ctx context.Context, end uint64, limit int) (events 
 		page, err := p.events.Read(ctx, 0, after)
 		if _, gap := errors.AsType[*changelog.GapError](err); gap || (err == nil && page.Last == after) {
 			for i := range events {
-				events[i].GapFollows = !p.isRepeated(&events[i])
+				events[i].GapFollows = !p.isRerun(&events[i])
 			}
 			after, ok = p.spanFrom(0, after+1)
 			continue
@@ -77,7 +77,7 @@ func (p *Past) newestEvents(ctx context.Context, end uint64, limit int) (events 
 // isRerun reports whether an earlier undo has a retention hold on the state before e, and no node
 // knows of a later event. In that case the hold itself may have caused the gap after e, and the gap
 // must not prevent the user from rerunning the same command.
-func (p *Past) isRepeated(e *Event) bool {
+func (p *Past) isRerun(e *Event) bool {
 	at := e.Time.UnixMilli()
 	return slices.ContainsFunc(p.Holds, func(h changelog.RetentionHold) bool { return h.Time == at }) &&
 		!slices.ContainsFunc(p.Requests, func(r changelog.Request) bool { return r.Time > at })
@@ -145,7 +145,7 @@ func (p *Past) withUsers(events []Event) []Event {
 	for i, e := range events {
 		for j, r := range p.Requests {
 			distance := e.Time.Sub(time.UnixMilli(r.Time)).Abs()
-			if distance < requestWithin && strings.Contains(e.Command, r.Command) {
+			if distance < maxRequestSkew && strings.Contains(e.Command, r.Command) {
 				matches = append(matches, match{i, j, distance})
 			}
 		}

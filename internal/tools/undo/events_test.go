@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-func TestEvents_AFlushWhoseRequestIsLostHasNoUser(t *testing.T) {
+func TestEvents_FlushWithoutARecordedRequestHasNoUser(t *testing.T) {
 	var past Past
 	past.Requests = []changelog.Request{{Time: 4999, Command: "FLUSHALL", User: "bob"}}
 	events := past.withUsers([]Event{
@@ -19,7 +19,7 @@ func TestEvents_AFlushWhoseRequestIsLostHasNoUser(t *testing.T) {
 	}
 }
 
-func TestEvents_AFailedFlushIsNoEvent(t *testing.T) {
+func TestEvents_FailedFlushIsNotListed(t *testing.T) {
 	var past Past
 	past.Requests = []changelog.Request{{Time: 999, Command: "FLUSHALL", User: "ann"}, {Time: 2000, Command: "FLUSHALL"}}
 	events := past.withUsers([]Event{{ID: 1, Time: time.UnixMilli(1000), Command: "FLUSHALL"}})
@@ -31,14 +31,14 @@ func TestEvents_AFailedFlushIsNoEvent(t *testing.T) {
 // An undo places a retention hold on the state before its event, and the hold may itself cause a
 // gap in the log. Running the same undo again must be recognized as a retry, unless there has been
 // another flush since.
-func TestEvents_AGapDoesNotStopTheRepetitionOfAnUndo(t *testing.T) {
+func TestEvents_GapDoesNotPreventRetryingAnUndo(t *testing.T) {
 	var p Past
 	event := &Event{Time: time.UnixMilli(1000)}
-	before := p.isRepeated(event)
+	before := p.isRerun(event)
 	p.Holds = []changelog.RetentionHold{{Time: 1000}}
-	held := p.isRepeated(event)
+	held := p.isRerun(event)
 	p.Requests = []changelog.Request{{Time: 2000}}
-	if flushedAgain := p.isRepeated(event); before || !held || flushedAgain {
+	if flushedAgain := p.isRerun(event); before || !held || flushedAgain {
 		t.Errorf("isRepeated() = %v without a hold, %v with a hold, %v after another flush; want "+
 			"false, true, false",
 			before, held, flushedAgain)

@@ -49,7 +49,7 @@ func (w *writer) expiresUnused(expireAt int64) bool {
 
 // recordRead records that an op reads key, and remembers the op if it is the key's final expiry.
 // The analysis visits records in reverse order, but the ops within each record in forward order.
-func (w *writer) noteRead(n *needs, r *changelog.Record, at opPosition, op *redo.Op, key []byte) {
+func (w *writer) recordRead(n *needs, r *changelog.Record, at opPosition, op *redo.Op, key []byte) {
 	if n.expiries[string(key)].index == r.Index {
 		delete(n.expiries, string(key))
 	}

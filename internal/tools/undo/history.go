@@ -223,14 +223,14 @@ func (s *historySearch) add(change Change, op *redo.Op) error {
 
 // copyArgs copies up to limit bytes of a command's arguments, and returns the number of bytes
 // omitted. An empty argument counts as one byte.
-func copyArgs(args [][]byte, room int) (copied [][]byte, omitted int) {
+func copyArgs(args [][]byte, limit int) (copied [][]byte, omitted int) {
 	for _, arg := range args {
-		if room > 0 {
-			copied = append(copied, append([]byte{}, arg[:min(len(arg), room)]...))
+		if limit > 0 {
+			copied = append(copied, append([]byte{}, arg[:min(len(arg), limit)]...))
 		}
-		room -= max(len(arg), 1)
+		limit -= max(len(arg), 1)
 	}
-	return copied, max(-room, 0)
+	return copied, max(-limit, 0)
 }
 
 // maxHistoryEvents is the number of recent flushes and swaps for which a History can report the ID

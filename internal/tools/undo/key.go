@@ -30,7 +30,7 @@ var errNoLeader = errors.New("no leader is responding: see vega-client cluster s
 // endOf returns the end of a partition's log. It waits long enough for a failover, but gives up if
 // the partition has lost its quorum.
 func (r *running) endOf(ctx context.Context, partition int) (changelog.End, error) {
-	limited, cancel := context.WithTimeout(ctx, askWithin)
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	ends, err := r.EndsOf(limited, []int{partition})
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
@@ -137,7 +137,7 @@ func eachRecord(
 		if page.Last == at.Index {
 			return &changelog.GapError{Partition: at.Partition, After: at.Index}
 		}
-		if err := page.Lineage.Check(at); err != nil {
+		if err := page.Timelines.Check(at); err != nil {
 			return err
 		}
 		for i := 0; i < len(page.Records) && page.Records[i].Index <= span.Last; i++ {
@@ -146,7 +146,7 @@ func eachRecord(
 			}
 		}
 		at.Index = page.Last
-		at.Timeline = page.Lineage.At(page.Last)
+		at.Timeline = page.Timelines.At(page.Last)
 	}
 	return nil
 }

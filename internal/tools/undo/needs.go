@@ -278,7 +278,7 @@ func (w *writer) stepsOf(n *needs, r *changelog.Record) (steps []step, writesLiv
 		for _, a := range op.Accesses {
 			writesLive = writesLive || (a.Writes && n.isLive(a.Key))
 			if a.Reads {
-				w.noteRead(n, r, at, op, a.Key)
+				w.recordRead(n, r, at, op, a.Key)
 			} else {
 				isStep = isStep || n.isNamed(a.Key)
 			}
@@ -334,7 +334,7 @@ func newPageLog(source changelog.Source) *pageLog {
 func (l *pageLog) Read(ctx context.Context, partition int, after uint64) (changelog.Page, error) {
 	page, err := l.Source.Read(ctx, partition, after)
 	if err == nil && page.Last > after {
-		start := changelog.Cursor{Index: after, Timeline: page.Lineage.At(after)}
+		start := changelog.Cursor{Index: after, Timeline: page.Timelines.At(after)}
 		l.starts[partition] = append(l.starts[partition], start)
 	}
 	return page, err

@@ -22,7 +22,7 @@ import (
 // requestTimeout limits a request that is sent to all nodes. A hung node delays the request by this
 // long. So does a dead node in the case of an inventory request, until the cluster has marked the
 // node as down.
-const askWithin = 10 * time.Second
+const requestTimeout = 10 * time.Second
 
 // A Source provides the records and base snapshots of a cluster.
 type Source interface {
@@ -81,7 +81,7 @@ func (p *Past) loadEnds(ctx context.Context) (err error) {
 
 // inventory merges the inventories of all nodes that respond.
 func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err error) {
-	pieces, err := r.askAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
+	pieces, err := r.queryAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
 	if err != nil {
 		return all, err
 	}
@@ -139,7 +139,7 @@ func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (releas
 		body.WaitMs = wire.HoldReadOnly
 	}
 	ask := func(ctx context.Context, body wire.HistoryBody) error {
-		_, err := source.askAll(ctx, wire.HistoryInventory|wire.HistoryUndo, body)
+		_, err := source.queryAll(ctx, wire.HistoryInventory|wire.HistoryUndo, body)
 		return err
 	}
 	begin := body
@@ -160,8 +160,8 @@ func (r *running) Functions(ctx context.Context) ([]byte, error) {
 
 // queryAll sends a history request to all nodes, and returns the replies from the nodes that have
 // the requested data.
-func (r *running) askAll(ctx context.Context, flag uint8, body wire.HistoryBody) ([]wire.HistoryPiece, error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+func (r *running) queryAll(ctx context.Context, flag uint8, body wire.HistoryBody) ([]wire.HistoryPiece, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req := wire.Request{Op: wire.OpHistory, OpFlags: flag | wire.HistoryHere, Body: body.Append(nil)}
 	replies, err := rawclient.Of(r.db).ForwardToAll(ctx, &req)
@@ -179,7 +179,7 @@ func (r *running) OpenBase(ctx context.Context, base changelog.BaseSnapshot) (sn
 	name := fmt.Sprintf("the base snapshot of partition %d at index %d on node %08x",
 		base.Partition, base.Index, base.Holder)
 	return backup.OpenPieces(name, func(offset int64) (data []byte, size int64, err error) {
-		pieces, err := r.askAll(ctx, wire.HistoryBase, wire.HistoryBody{
+		pieces, err := r.queryAll(ctx, wire.HistoryBase, wire.HistoryBody{
 			Partition: uint32(base.Partition), WaitMs: base.Holder, After: base.Index, Offset: uint64(offset),
 		})
 		if err != nil {

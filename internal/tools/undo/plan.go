@@ -132,7 +132,7 @@ func (p *Past) candidates(target Target) candidates {
 // left, since that can be unusable only if the records are corrupt.
 func (c candidates) drop(partition int) error {
 	if len(c[partition]) == 0 || c[partition][0].Index == 0 {
-		return changelog.ErrDamaged
+		return changelog.ErrCorrupt
 	}
 	c[partition] = c[partition][1:]
 	return nil
@@ -142,14 +142,14 @@ func (c candidates) drop(partition int) error {
 // taken after a split if the child has no candidate of its own, because the child's keys must then
 // come from an older snapshot of the parent.
 func (c candidates) newest() map[int]changelog.BaseSnapshot {
-	lacksBase := func(child int) bool { return len(c[child]) == 0 }
+	hasNoBase := func(child int) bool { return len(c[child]) == 0 }
 	for {
 		chosen := map[int]changelog.BaseSnapshot{}
 		dropped := false
 		for partition, bases := range c {
 			switch {
 			case len(bases) == 0:
-			case slices.ContainsFunc(bases[0].Children, lacksBase):
+			case slices.ContainsFunc(bases[0].Children, hasNoBase):
 				c[partition] = bases[1:]
 				dropped = true
 			default:

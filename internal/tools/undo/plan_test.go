@@ -232,7 +232,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 // Partition 1 has a base snapshot with the same timestamp as the flush, and the snapshot already
 // includes the flush. The plan must not use it, because a replay that started there would never see
 // the flush and would run into the gap.
-func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
+func TestPlan_SkipsBaseTakenRightAfterTheEvent(t *testing.T) {
 	id := changelog.BatchID{Epoch: 1, Counter: 5}
 	for name, batch := range map[string]changelog.Batch{
 		"cluster":     {ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}},

@@ -166,7 +166,7 @@ func (j *journal) replay(only Selection, free func() int64) error {
 // The test generates random histories with multi-key commands, expiry, flushes, swaps and a split.
 // Replaying only a selection of keys must give those keys the same values as executing the whole
 // history did.
-func TestReplay_OfSomeKeysEqualsTheWholeState(t *testing.T) {
+func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 	names := []string{"a", "ab", "b", "c"} // b and c hash to the lower half of the slots, a to the upper half
 	templates := []string{
 		"SET A N", "SET A N PX 40", "DEL A", "APPEND A N", "INCR A", "PEXPIRE A 40", "PERSIST A", "RENAME A B",
@@ -240,7 +240,7 @@ func TestReplay_OfSomeKeysEqualsTheWholeState(t *testing.T) {
 
 // Each history contains a huge value and is replayed twice, the second time without any free
 // memory. The second replay must fail if and only if the selected keys depend on the huge value.
-func TestReplay_LoadsOnlyWhatTheResultDependsOn(t *testing.T) {
+func TestReplay_LoadsOnlyDependenciesOfSelectedKeys(t *testing.T) {
 	key := Selection{Key: &Key{Name: "k"}}
 	inOne := string(Key{1, "k"}.Stored())
 	for _, c := range []struct {

@@ -87,7 +87,7 @@ func (p *Past) NoteReverted(ctx context.Context, key Key, w Write) error {
 		return nil
 	}
 	body := wire.HistoryBody{After: uint64(w[0].record.Time), WaitMs: wire.HoldBegin, Offset: w.receipt(key)}
-	_, err := cluster.askAll(ctx, wire.HistoryInventory|wire.HistoryUndo, body)
+	_, err := cluster.queryAll(ctx, wire.HistoryInventory|wire.HistoryUndo, body)
 	return err
 }
 

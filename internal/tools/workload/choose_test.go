@@ -34,7 +34,7 @@ func TestZipfian_RanksFollowZipfsLaw(t *testing.T) {
 	}
 }
 
-func TestZipfian_IsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
+func TestZipfian_IsAccurateForExtremeRecordCounts(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, n := range []int64{1, 2, 3, 1e6, 1e12} {
 		const draws = 200_000

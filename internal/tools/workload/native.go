@@ -50,7 +50,7 @@ func (c *nativeConn) one(ctx context.Context, op *Op) {
 	case Read:
 		c.read(ctx, op)
 	case Scan:
-		c.readOn(ctx, op)
+		c.continueScan(ctx, op)
 	case Delete:
 		_, op.Err = c.client.Delete(ctx, string(op.Key))
 	default:
@@ -126,7 +126,7 @@ type scanner struct {
 
 // continueScan reads up to op.Limit entries from the caller's iterator. Once the iterator is
 // exhausted, the next scan starts from the beginning.
-func (c *nativeConn) readOn(ctx context.Context, op *Op) {
+func (c *nativeConn) continueScan(ctx context.Context, op *Op) {
 	if c.scan != nil && c.scan.ctx.Err() != nil {
 		c.endScan()
 	}

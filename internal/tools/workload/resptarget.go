@@ -133,8 +133,8 @@ func (c *respConn) exchange(read func() error) error {
 	if err := c.conn.StartTimeout(); err != nil {
 		return err
 	}
-	const little = 32 << 10
-	if c.conn.Buffered() <= little {
+	const maxSyncWrite = 32 << 10
+	if c.conn.Buffered() <= maxSyncWrite {
 		if err := c.conn.Flush(); err != nil {
 			return err
 		}

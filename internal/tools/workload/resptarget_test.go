@@ -50,14 +50,14 @@ func startRESPServer(t *testing.T) *respServer {
 	})
 	t.Cleanup(func() {
 		_ = l.Close()
-		s.cut()
+		s.closeConns()
 		s.done.Wait()
 	})
 	return s
 }
 
 // closeConns closes all client connections but keeps listening.
-func (s *respServer) cut() {
+func (s *respServer) closeConns() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for conn := range s.conns {
@@ -202,7 +202,7 @@ func TestRESP_ReconnectsAfterAnError(t *testing.T) {
 		if ops[0].Err != nil {
 			t.Fatal(ops[0].Err)
 		}
-		server.cut()
+		server.closeConns()
 		ops = []Op{{Kind: Read, Key: []byte("k")}}
 		conn.Do(context.Background(), ops, false)
 		if ops[0].Err == nil {
@@ -232,14 +232,14 @@ func TestRESP_Authenticates(t *testing.T) {
 			_ = conn.Close()
 			continue
 		}
-		var refused resp.ServerError
-		if !errors.As(err, &refused) || refused.Class() != want {
+		var serverErr resp.ServerError
+		if !errors.As(err, &serverErr) || serverErr.Class() != want {
 			t.Fatalf("Conn() with a wrong password = %v, want a %s error", err, want)
 		}
 	}
 }
 
-func TestRESP_LargePipelinesDoNotWaitForEachOther(t *testing.T) {
+func TestRESP_LargePipelineDoesNotDeadlock(t *testing.T) {
 	// The requests and the replies each total many MiB. A client that wrote the whole pipeline
 	// before reading would deadlock with the server once the socket buffers filled up.
 	server := startRESPServer(t)

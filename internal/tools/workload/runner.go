@@ -113,13 +113,13 @@ func (r *run) phases(ctx context.Context, report *Report) error {
 }
 
 // cleanTimeout limits how long an interrupted run may spend deleting its records.
-const cleanWithin = 10 * time.Second
+const cleanTimeout = 10 * time.Second
 
 // clean deletes all records, even if the run was interrupted.
 func (r *run) clean(ctx context.Context) error {
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), cleanWithin)
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
 		defer cancel()
 	}
 	_, err := r.bulkPhase(ctx, PhaseClean, Delete)

@@ -15,16 +15,16 @@ import (
 
 // fakeServer is an in-memory Target that can inject delays, errors and lost writes.
 type fakeServer struct {
-	mu      sync.Mutex
-	values  map[string][]byte
-	version map[string]uint64
-	next    uint64
-	counts  [kinds]int64
-	calls   int64
-	batches int64
-	delay   func(call int64) time.Duration
-	err     func(call int64) error
-	forget  bool // acknowledge updates without applying them
+	mu         sync.Mutex
+	values     map[string][]byte
+	version    map[string]uint64
+	next       uint64
+	counts     [kinds]int64
+	calls      int64
+	batches    int64
+	delay      func(call int64) time.Duration
+	err        func(call int64) error
+	loseWrites bool // acknowledge updates without applying them
 }
 
 func newFakeServer() *fakeServer {
@@ -75,7 +75,7 @@ func (f *fakeServer) one(op *Op) {
 	case Update, Insert:
 		f.next++
 		op.Version = f.next
-		if !f.forget || f.values[key] == nil {
+		if !f.loseWrites || f.values[key] == nil {
 			f.values[key] = bytes.Clone(op.Value)
 			f.version[key] = f.next
 		}
@@ -154,7 +154,7 @@ func TestRun_SameSeedSendsTheSameRequests(t *testing.T) {
 
 func TestVerification_FindsLostWrites(t *testing.T) {
 	server := newFakeServer()
-	server.forget = true
+	server.loseWrites = true
 	cfg := testConfig(t, "a")
 	cfg.Verify = true
 	report, err := Run(context.Background(), server, cfg)
@@ -166,7 +166,7 @@ func TestVerification_FindsLostWrites(t *testing.T) {
 	}
 }
 
-func TestVerification_FindsVanishedAndDamagedRecords(t *testing.T) {
+func TestVerification_FindsMissingAndCorruptRecords(t *testing.T) {
 	server := newFakeServer()
 	cfg := testConfig(t, "c")
 	cfg.Verify = true
@@ -188,7 +188,7 @@ func TestVerification_FindsVanishedAndDamagedRecords(t *testing.T) {
 	}
 }
 
-func TestOpenLoop_CountsTheTimeRequestsHadToWait(t *testing.T) {
+func TestOpenLoop_LatencyIncludesQueueingDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		// A single caller sends 100 requests per second. Each takes 1 ms, except that the 50th
@@ -224,7 +224,7 @@ func TestOpenLoop_CountsTheTimeRequestsHadToWait(t *testing.T) {
 	})
 }
 
-func TestClosedLoop_HoldsItsDurationAndWarmsUp(t *testing.T) {
+func TestClosedLoop_WarmsUpAndRunsForTheConfiguredDuration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.delay = func(int64) time.Duration { return time.Millisecond }
@@ -360,7 +360,7 @@ func TestRun_RejectsContradictoryOptions(t *testing.T) {
 	}
 }
 
-func TestReport_IsJSONAndPlots(t *testing.T) {
+func TestReport_CanBeMarshaledAndPlotted(t *testing.T) {
 	cfg := testConfig(t, "f")
 	report, err := Run(context.Background(), newFakeServer(), cfg)
 	if err != nil {
@@ -386,7 +386,7 @@ func BenchmarkCallerOverhead(b *testing.B) {
 		b.Fatal(err)
 	}
 	r := &run{cfg: cfg, recorder: newRecorder(1), records: newRecords(cfg.Records), pool: newPool(1, cfg.ValueSizes)}
-	if err := r.openCallers(context.Background(), nothing{}); err != nil {
+	if err := r.openCallers(context.Background(), nopServer{}); err != nil {
 		b.Fatal(err)
 	}
 	c := r.callers[0]
@@ -398,8 +398,8 @@ func BenchmarkCallerOverhead(b *testing.B) {
 }
 
 // nopServer is a Target that completes every request immediately.
-type nothing struct{}
+type nopServer struct{}
 
-func (nothing) Conn(context.Context) (Conn, error)     { return nothing{}, nil }
-func (nothing) Close() error                           { return nil }
-func (nothing) Do(_ context.Context, ops []Op, _ bool) { ops[0].Found = true }
+func (nopServer) Conn(context.Context) (Conn, error)     { return nopServer{}, nil }
+func (nopServer) Close() error                           { return nil }
+func (nopServer) Do(_ context.Context, ops []Op, _ bool) { ops[0].Found = true }

@@ -77,7 +77,7 @@ var fromRedis, _ = hex.DecodeString("07813016e5a289bef80402030201020502030232049
 	"040bd81f7830b61e400241800200053010000000000001200040200000c2000000000008001000000000008400000000" +
 	"000400020000000020000080100000000203000f000ec4213c2476ee3a")
 
-func TestDump_HasTheBytesOfRedis(t *testing.T) {
+func TestDump_MatchesRedisByteForByte(t *testing.T) {
 	const trailer = 10 // version and checksum
 	x := start(t)
 	x.Line("BF.INSERT k CAPACITY 50 ERROR 0.05 EXPANSION 3 ITEMS a b c")
@@ -143,7 +143,7 @@ func TestBFAdd_IsInvisibleToAnEarlierView(t *testing.T) {
 
 // Adding an existing item must not change the key's version, because WATCH uses the version to
 // detect changes.
-func TestBFAdd_OfAKnownItemIsNoChange(t *testing.T) {
+func TestBFAdd_ExistingItemDoesNotChangeTheVersion(t *testing.T) {
 	x := start(t)
 	x.Line("BF.ADD k a")
 	version := x.Line("VEGA VERSION k")
@@ -155,7 +155,7 @@ func TestBFAdd_OfAKnownItemIsNoChange(t *testing.T) {
 	}
 }
 
-func TestBFAdd_EndsWhenTheErrorRateCannotBeHalved(t *testing.T) {
+func TestBFAdd_FailsWhenTheErrorRateCannotBeHalved(t *testing.T) {
 	x := start(t)
 	reply := x.Line("BF.INSERT k CAPACITY 1 EXPANSION 1 ERROR 1e-320 ITEMS" + items("i", 100))
 	if !strings.HasSuffix(reply, "-ERR the filter cannot get a layer with a lower error rate\r\n") {
@@ -166,7 +166,7 @@ func TestBFAdd_EndsWhenTheErrorRateCannotBeHalved(t *testing.T) {
 	}
 }
 
-func TestBFScanDump_IsLoadedAsTheSameFilter(t *testing.T) {
+func TestBFScanDump_RoundTripsThroughLoadChunk(t *testing.T) {
 	x := start(t)
 	x.Line("BF.INSERT k CAPACITY 40 EXPANSION 30000 ITEMS" + items("i", 200))
 	chunks := x.scanDump("k")
@@ -183,7 +183,7 @@ func TestBFScanDump_IsLoadedAsTheSameFilter(t *testing.T) {
 	}
 }
 
-func TestLimits_RefuseAWriteWithoutAChangeOnEveryReplica(t *testing.T) {
+func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 	for _, c := range []struct {
 		line   string
 		limits command.Limits
@@ -214,7 +214,7 @@ func TestLimits_RefuseAWriteWithoutAChangeOnEveryReplica(t *testing.T) {
 	}
 }
 
-func TestLimits_NoFilterIsLargerThanTheLargestValue(t *testing.T) {
+func TestLimits_FilterCannotExceedMaxValueBytes(t *testing.T) {
 	const limit, tooLarge = 8192, "-ERR the filter would be larger than max-value-bytes\r\n"
 	x := start(t)
 	x.Line("BF.RESERVE large 0.01 10000")
@@ -249,7 +249,7 @@ func TestLimits_NoFilterIsLargerThanTheLargestValue(t *testing.T) {
 	}
 }
 
-func TestEstimate_KnowsTheNextLayer(t *testing.T) {
+func TestEstimate_IncludesTheNextLayer(t *testing.T) {
 	x := start(t)
 	x.Line("BF.INSERT full CAPACITY 100 EXPANSION 1000 ITEMS" + items("i", 100))
 	x.Line("BF.RESERVE empty 0.01 100000")

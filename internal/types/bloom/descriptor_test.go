@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestLogarithm_IsAsExactAsThatOfTheLibrary(t *testing.T) {
+func TestLogarithm_AgreesWithMathLog(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(1e-300, 0.5).Draw(t, "x")
 		if got, want := logarithm(x), math.Log(x); math.Abs(got/want-1) > 1e-15 {
@@ -20,7 +20,7 @@ func TestLogarithm_IsAsExactAsThatOfTheLibrary(t *testing.T) {
 
 // The bits per item are stored in the filter, so the value must be bit-for-bit identical on every
 // processor.
-func TestNewDescriptor_HasTheBitsPerItemOfRedis(t *testing.T) {
+func TestNewDescriptor_BitsPerItemMatchRedis(t *testing.T) {
 	for rate, want := range map[float64]uint64{
 		0.01: 0x40232b8cc58a1688, 0.005: 0x40260e35b22f86e9, 0.0025: 0x4028f0de9ed4f74a,
 		0.00125: 0x402bd3878b7a67aa, 0.000625: 0x402eb630781fd80b,

@@ -51,12 +51,12 @@ func doCard(c *command.Call) {
 }
 
 // infoField is one field of the BF.INFO reply.
-type fact struct {
+type infoField struct {
 	option, name string
 	value        int64 // -1 is sent as null
 }
 
-func factsOf(f filter) []fact {
+func infoFields(f filter) []infoField {
 	h := f.header()
 	var capacity int64
 	for l := range f.layers() {
@@ -66,7 +66,7 @@ func factsOf(f filter) []fact {
 	if h.scales() {
 		expansion = int64(h.expansion)
 	}
-	return []fact{
+	return []infoField{
 		{"capacity", "Capacity", capacity},
 		{"size", "Size", f.summary().size},
 		{"filters", "Number of filters", int64(h.layers)},
@@ -84,20 +84,20 @@ func doInfo(c *command.Call) {
 	if !ok {
 		return
 	}
-	facts := factsOf(f)
+	fields := infoFields(f)
 	if len(c.Args) == 3 {
-		facts = slices.DeleteFunc(facts, func(x fact) bool { return !resp.EqualFold(c.Args[2], x.option) })
+		fields = slices.DeleteFunc(fields, func(x infoField) bool { return !resp.EqualFold(c.Args[2], x.option) })
 	}
-	named := len(facts) > 1 || c.W.Proto >= 3
+	named := len(fields) > 1 || c.W.Proto >= 3
 	switch {
-	case len(facts) == 0:
+	case len(fields) == 0:
 		c.W.Error(redisError("Invalid information value"))
 	case named:
-		c.W.Map(len(facts))
+		c.W.Map(len(fields))
 	default:
 		c.W.Array(1)
 	}
-	for _, x := range facts {
+	for _, x := range fields {
 		if named {
 			c.W.Simple(x.name)
 		}

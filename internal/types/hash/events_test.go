@@ -11,7 +11,7 @@ import (
 )
 
 // The expected events were recorded from Redis 8.8.
-func TestEvents_OfFieldsAreThoseOfRedis(t *testing.T) {
+func TestEvents_MatchRedis(t *testing.T) {
 	prepare := func(x *commandtest.Executor) {
 		x.Line("HSET h a 1 b 2")
 		x.Line("HPEXPIREAT h 9999999999999 FIELDS 1 b")
@@ -76,7 +76,7 @@ func TestEvents_ExpiredFieldsComeBeforeTheWrite(t *testing.T) {
 	})
 }
 
-func TestEvents_FieldsThatTheSweeperRemovesHaveExpired(t *testing.T) {
+func TestEvents_SweeperReportsExpiredFields(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	x.Line("HSET h a 1 b 2")
 	for _, step := range [][2]string{{"a", "hexpired"}, {"b", "hexpired del"}} {

@@ -19,7 +19,7 @@ func openHash(c *command.Call) *store.Collection {
 	if h == nil {
 		return nil
 	}
-	if removedAll := h.RemoveExpired(c.Now, command.ExpiredAtOnce, c.FieldChanged); !removedAll {
+	if removedAll := h.RemoveExpired(c.Now, command.MaxExpiredPerWrite, c.FieldChanged); !removedAll {
 		for _, arg := range c.Args[2:] {
 			if _, found := liveField(c, h, arg); !found && h.Delete(arg) {
 				c.FieldChanged(arg)
@@ -86,7 +86,7 @@ func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 		var conditions command.OpFlags
 		var fields [][]byte
 		if err == nil {
-			fields, err = parseFields(c.Args[3:], 1, expireFaults, func(args [][]byte) (int, *resp.Error) {
+			fields, err = parseFields(c.Args[3:], 1, expireErrors, func(args [][]byte) (int, *resp.Error) {
 				return conditionOption(&conditions, args[0])
 			})
 		}
@@ -183,13 +183,13 @@ func doHGetEX(c *command.Call) {
 	if h == nil {
 		return
 	}
-	x := fieldExpiry{other: "persist"}
-	fields, err := parseFields(c.Args[2:], 1, otherFaults,
+	x := fieldExpiry{keyword: "persist"}
+	fields, err := parseFields(c.Args[2:], 1, otherErrors,
 		func(args [][]byte) (int, *resp.Error) { return x.option(c.Args[0], args, c.Now) })
 	if c.ReplyIfError(err) || !mayReplyFields(c, h, fields) {
 		return
 	}
-	if x.chosen {
+	if x.hasKeyword {
 		c.SetEvent(c.Args[1], "hpersist")
 	} else {
 		c.SetEvent(c.Args[1], expiryEvent(c, x.at))
@@ -203,7 +203,7 @@ func doHGetEX(c *command.Call) {
 		}
 		c.W.Bulk(e.Value)
 		switch {
-		case x.chosen:
+		case x.hasKeyword:
 			if e.ExpireAt != 0 {
 				c.FieldChanged(name)
 			}
@@ -216,16 +216,16 @@ func doHGetEX(c *command.Call) {
 }
 
 // hsetexArgs holds the parsed arguments of HSETEX.
-type fieldSetting struct {
+type hsetexArgs struct {
 	fields   [][]byte // alternating names and values
 	expiry   fieldExpiry
 	ofFields command.OpFlags // FNX or FXX
 	ofKey    command.OpFlags // NX or XX, as in Valkey
 }
 
-func (x *fieldSetting) parse(args [][]byte, now int64) (err *resp.Error) {
-	x.expiry.other = "keepttl"
-	x.fields, err = parseFields(args[2:], 2, otherFaults, func(rest [][]byte) (int, *resp.Error) {
+func (x *hsetexArgs) parse(args [][]byte, now int64) (err *resp.Error) {
+	x.expiry.keyword = "keepttl"
+	x.fields, err = parseFields(args[2:], 2, otherErrors, func(rest [][]byte) (int, *resp.Error) {
 		ofFields := existenceOption(rest[0], "fnx", "fxx")
 		ofKey := existenceOption(rest[0], "nx", "xx")
 		switch {
@@ -245,7 +245,7 @@ func (x *fieldSetting) parse(args [][]byte, now int64) (err *resp.Error) {
 
 // allowed reports whether the command's conditions are met. A hash whose fields have all expired
 // counts as missing.
-func (x *fieldSetting) allowed(c *command.Call, h *store.Collection) bool {
+func (x *hsetexArgs) allowed(c *command.Call, h *store.Collection) bool {
 	if x.ofKey != 0 && (h.Len() > h.Expired(c.Now)) != (x.ofKey == command.IfPresent) {
 		return false
 	}
@@ -258,7 +258,7 @@ func (x *fieldSetting) allowed(c *command.Call, h *store.Collection) bool {
 }
 
 func doHSetEX(c *command.Call) {
-	var x fieldSetting
+	var x hsetexArgs
 	if c.ReplyIfError(x.parse(c.Args, c.Now)) {
 		return
 	}
@@ -270,11 +270,11 @@ func doHSetEX(c *command.Call) {
 		c.W.Int(0)
 		return
 	}
-	timed := x.expiry.given && !x.expiry.chosen
+	timed := x.expiry.given && !x.expiry.hasKeyword
 	for i := 0; i < len(x.fields); i += 2 {
 		name := x.fields[i]
 		at := x.expiry.at
-		if x.expiry.chosen {
+		if x.expiry.hasKeyword {
 			e, _ := liveField(c, h, name)
 			at = e.ExpireAt
 		}

@@ -13,7 +13,7 @@ import (
 // A write removes only a limited number of expired fields. The test creates more than that number
 // and checks that the leftover fields are invisible to every command.
 func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
-	const fields = 2*command.ExpiredAtOnce + 10
+	const fields = 2*command.MaxExpiredPerWrite + 10
 	x := commandtest.New(t, types.Table(), 2)
 	fill := func() {
 		x.Line("DEL h")
@@ -63,7 +63,7 @@ func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
 // eventually remove every expired field, and delete a hash along with its last field.
 func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
-	for i := range 3 * command.ExpiredAtOnce {
+	for i := range 3 * command.MaxExpiredPerWrite {
 		x.Line(fmt.Sprintf("HSETEX h%d PX %d FIELDS 1 f%d 1", i%2, 10+i, i))
 	}
 	x.Line("HSET other a 1")

@@ -49,16 +49,16 @@ func eachField(c *command.Call, h *store.Collection, reply func(name []byte, e s
 
 // fieldErrors holds the error texts for a malformed FIELDS block, which Redis words differently for
 // different commands.
-type fieldFaults struct {
+type fieldErrors struct {
 	count string // the field count is not positive
 	short string // too few arguments follow FIELDS
 }
 
 var (
-	expireFaults = fieldFaults{
+	expireErrors = fieldErrors{
 		"Parameter `numFields` should be greater than 0", "FIELDS requires at least numfields and one field argument",
 	}
-	otherFaults = fieldFaults{"invalid number of fields", "wrong number of arguments"}
+	otherErrors = fieldErrors{"invalid number of fields", "wrong number of arguments"}
 )
 
 // parseFields parses FIELDS count field..., which may be preceded and followed by options. Each
@@ -69,7 +69,7 @@ var (
 func parseFields(
 	args [][]byte,
 	width int64,
-	faults fieldFaults,
+	texts fieldErrors,
 	option func(args [][]byte) (used int, err *resp.Error),
 ) (fields [][]byte, err *resp.Error) {
 	for len(args) > 0 {
@@ -88,12 +88,12 @@ func parseFields(
 			return nil, resp.Err("FIELDS keyword specified multiple times")
 		}
 		if len(args) < 3 {
-			return nil, resp.Err(faults.short)
+			return nil, resp.Err(texts.short)
 		}
 		n, ok := resp.ParseInt(args[1])
 		switch args = args[2:]; {
 		case !ok || n < 1 || n > math.MaxInt32:
-			return nil, resp.Err(faults.count)
+			return nil, resp.Err(texts.count)
 		case n*width > int64(len(args)):
 			return nil, resp.Err("wrong number of arguments")
 		}
@@ -128,26 +128,26 @@ func existenceOption(arg []byte, ifAbsent, ifPresent string) command.OpFlags {
 // fieldExpiry holds the expiry option of HGETEX or HSETEX. The option is either a time or a
 // keyword, which is PERSIST for HGETEX and KEEPTTL for HSETEX.
 type fieldExpiry struct {
-	other  string // the keyword accepted instead of a time, in lower case
-	given  bool   // whether a time or the keyword was given
-	chosen bool   // whether the keyword was given
-	at     int64  // Unix time in milliseconds
+	keyword    string // the keyword accepted instead of a time, in lower case
+	given      bool   // whether a time or the keyword was given
+	hasKeyword bool   // whether the keyword was given
+	at         int64  // Unix time in milliseconds
 }
 
 // option parses an expiry option and returns the number of arguments consumed, or 0 if args does
 // not start with one. name is the command name to use in errors.
 func (x *fieldExpiry) option(name []byte, args [][]byte, now int64) (used int, err *resp.Error) {
 	unit := parse.ExpiryOption(args[0])
-	other := resp.EqualFold(args[0], x.other)
+	other := resp.EqualFold(args[0], x.keyword)
 	switch {
 	case unit == parse.NoExpiry && !other:
 		return 0, nil
 	case x.given:
 		return 0, resp.Errf("Only one of EX, PX, EXAT, PXAT or %s arguments can be specified",
-			strings.ToUpper(x.other))
+			strings.ToUpper(x.keyword))
 	case other:
 		x.given = true
-		x.chosen = true
+		x.hasKeyword = true
 		return 1, nil
 	case len(args) < 2:
 		return 0, resp.Err("missing expire time")

@@ -27,7 +27,7 @@ func doHMSet(c *command.Call) {
 func setFields(c *command.Call) (created int64, ok bool) {
 	fields := c.Args[2:]
 	if len(fields)%2 != 0 {
-		parse.RefuseArity(c)
+		parse.RejectArity(c)
 		return 0, false
 	}
 	h := openHash(c)
@@ -45,7 +45,7 @@ func setFields(c *command.Call) (created int64, ok bool) {
 		return int64(h.Len()), true
 	}
 	for i := 0; i < len(fields); i += 2 {
-		if i%(2*store.PrefetchAtOnce) == 0 {
+		if i%(2*store.PrefetchBatch) == 0 {
 			h.Prefetch(fields[i:], 2)
 		}
 		created += collection.OneIf(h.Set(fields[i], fields[i+1]))

@@ -91,7 +91,7 @@ func (d *document) changeElement(v value, index int, change func(old value) valu
 	case bytes.Equal(changed, old):
 		return v
 	default:
-		return d.splice(v, cutOut{from: i, to: i + 1, added: changed})
+		return d.splice(v, spliceOp{from: i, to: i + 1, added: changed})
 	}
 }
 
@@ -120,14 +120,14 @@ func (d *document) joinArray(a, b, c []byte) value {
 
 // spliceOp describes the replacement of the elements in [from, to) with the encoded elements in
 // added.
-type cutOut struct {
+type spliceOp struct {
 	from, to int
 	added    []byte
 }
 
 // splice applies c to the array v and returns the updated array. The caller must discard the
 // removed elements.
-func (d *document) splice(v value, c cutOut) value {
+func (d *document) splice(v value, c spliceOp) value {
 	items := v.body()
 	if v.tag() == tagArray {
 		from, to := c.offsets(items)
@@ -137,7 +137,7 @@ func (d *document) splice(v value, c cutOut) value {
 }
 
 // offsets returns the byte range of the removed elements within elements.
-func (c *cutOut) offsets(elements []byte) (from, to int) {
+func (c *spliceOp) offsets(elements []byte) (from, to int) {
 	from = skip(elements, 0, c.from)
 	return from, skip(elements, from, c.to-c.from)
 }
@@ -163,7 +163,7 @@ func (d *document) removeElements(v value, from, to int) value {
 		d.discard(element)
 		return i+1 < to
 	})
-	return d.splice(v, cutOut{from: from, to: to})
+	return d.splice(v, spliceOp{from: from, to: to})
 }
 
 // keepElements returns the array v trimmed to the elements in [from, to).

@@ -23,7 +23,7 @@ type budget struct {
 // unlimited returns a budget without limits, for work that is not part of a command.
 func unlimited() *budget { return &budget{call: &command.Call{MaxValue: math.MaxInt64}} }
 
-func (b *budget) ok() bool { return b.err == nil && !b.call.Refused() }
+func (b *budget) ok() bool { return b.err == nil && !b.call.Rejected() }
 
 func (b *budget) fail(err *resp.Error) bool {
 	if b.err == nil {

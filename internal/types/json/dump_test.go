@@ -51,7 +51,7 @@ var cborCases = map[string]string{
 	"da00010000 42 9a3e":           "[0.3]",
 }
 
-func TestRestore_ReadsTheVersionsOfRedis(t *testing.T) {
+func TestRestore_ReadsRedisFormatVersions(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "RESTORE", "k", "0", payload(2, `{"a": 1}`, rdb.Unsigned(0)))
 	db.wantDocument("k", `{"a":1}`)
@@ -61,7 +61,7 @@ func TestRestore_ReadsTheVersionsOfRedis(t *testing.T) {
 	}
 }
 
-func TestRestore_RefusesDamageAndKeepsTheOldValue(t *testing.T) {
+func TestRestore_RejectsCorruptPayloadAndKeepsTheOldValue(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", "1")
 	bad := []string{payload(3, `{"a":`), payload(3, "1", rdb.Unsigned(0))}
@@ -93,7 +93,7 @@ func TestEqual_IgnoresTheVersionAndTheOrderOfMembers(t *testing.T) {
 	}
 }
 
-func TestRestore_NamesAVersionThatItCannotRead(t *testing.T) {
+func TestRestore_ErrorNamesTheUnsupportedVersion(t *testing.T) {
 	for _, version := range []int{0, 5} {
 		got := newDatabase(t).do("RESTORE", "k", "0", payload(version, "1"))
 		if !strings.Contains(got, fmt.Sprintf("version %d of the format of ReJSON-RL", version)) {

@@ -79,21 +79,21 @@ func (x *execution) reset() {
 
 // pathArg parses the argument at index into x.path. If the argument is missing, the path defaults
 // to the root in legacy syntax.
-func (x *execution) pathArg(place int) bool {
-	if place >= len(x.args) {
+func (x *execution) pathArg(index int) bool {
+	if index >= len(x.args) {
 		x.path = path{steps: x.path.steps[:0], legacy: true}
 		return true
 	}
-	return x.paths.parse(x.args[place], &x.path)
+	return x.paths.parse(x.args[index], &x.path)
 }
 
 // intArg parses the argument at index as an integer, and returns absent if the argument is missing.
 // If it is not an integer, intArg fails the command.
-func (x *execution) intArg(place int, absent int64) int64 {
-	if place >= len(x.args) {
+func (x *execution) intArg(index int, absent int64) int64 {
+	if index >= len(x.args) {
 		return absent
 	}
-	n, err := parse.Integer(x.args[place])
+	n, err := parse.Integer(x.args[index])
 	if err != nil {
 		x.fail(err)
 	}

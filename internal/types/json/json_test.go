@@ -141,7 +141,7 @@ func TestMemory_IsCloseToTheCompactText(t *testing.T) {
 	}
 }
 
-func TestMemory_OfASmallDocumentIsCloseToThatOfAString(t *testing.T) {
+func TestMemory_SmallDocumentUsesAboutAsMuchAsAString(t *testing.T) {
 	db := newDatabase(t)
 	usage := func(key string) int {
 		n, err := strconv.Atoi(strings.Trim(db.do("MEMORY", "USAGE", key), ":\r\n"))
@@ -165,7 +165,7 @@ func TestMemory_OfASmallDocumentIsCloseToThatOfAString(t *testing.T) {
 	}
 }
 
-func TestEdit_OfOneValueTakesLittleWorkInALargeDocument(t *testing.T) {
+func TestEdit_SingleValueIsCheapInALargeDocument(t *testing.T) {
 	const bytes = 256 << 10
 	for _, s := range shapes() {
 		db := newDatabase(t)
@@ -182,7 +182,7 @@ func TestEdit_OfOneValueTakesLittleWorkInALargeDocument(t *testing.T) {
 
 // The string lengths cross the thresholds at which a container's head becomes wider, and at which a
 // value moves into records of its own.
-func TestSet_OfAScalarKeepsTheContainersAroundItIntact(t *testing.T) {
+func TestSet_ReplacingAScalarKeepsEnclosingContainersIntact(t *testing.T) {
 	db := newDatabase(t)
 	document := func(v string) string { return `{"a":1,"b":[2,{"c":` + v + `,"d":3},4],"e":"f"}` }
 	db.want(ok, "JSON.SET", "k", "$", document("null"))
@@ -258,7 +258,7 @@ func BenchmarkField(b *testing.B) {
 
 // Each write is retried with increasing limits until it succeeds. Every rejected attempt must leave
 // the data unchanged, and the final result must match the same write without limits.
-func TestLimits_ARefusedWriteChangesNothing(t *testing.T) {
+func TestLimits_RejectedWriteChangesNothing(t *testing.T) {
 	large := `{"a":` + shapes()[0].document(6000) + `,"o":` + shapes()[1].document(3000) + `}`
 	for _, text := range []string{`{"a":[{"id":1,"name":"x","tags":[1]},{"id":2,"tags":[]}],"o":{}}`, large} {
 		for _, line := range []string{
@@ -296,7 +296,7 @@ func wantAllOrNothing(t *testing.T, text, line string, limits func(n int64) comm
 	db.want(db.do("JSON.GET", "copy"), "JSON.GET", "k")
 }
 
-func TestLimits_RefuseShortRequestsWithLargeEffects(t *testing.T) {
+func TestLimits_RejectShortRequestsWithLargeEffects(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "deep", "$", strings.Repeat("[", 100)+strings.Repeat("]", 100))
 	db.want(ok, "JSON.SET", "k", "$", shapes()[4].document(4000))
@@ -402,10 +402,10 @@ func TestPattern_WithCountedRepeatsFitsTheWorkLimit(t *testing.T) {
 	}
 }
 
-func TestPattern_ThatIsCostlyToCompileIsRefused(t *testing.T) {
+func TestPattern_IsRejectedIfTooExpensiveToCompile(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	run := func(line string) string { return x.Run(bytes.Fields([]byte(line))) }
-	for pattern, refused := range map[string]bool{
+	for pattern, rejected := range map[string]bool{
 		`(?i)[一-龥][가-힣][一-龥][가-힣]|да`: false,
 		`^(?i)[а-я]+$`:                       false,
 		`^\\pL+$|x`:                          false,
@@ -418,18 +418,18 @@ func TestPattern_ThatIsCostlyToCompileIsRefused(t *testing.T) {
 			run(`JSON.SET d $ {"texts":["Да"],"pattern":"` + pattern + `"}`)
 			before := x.Index
 			reply := run("JSON.DEL d $.texts[?@=~" + right + "]")
-			if (refused && !strings.Contains(reply, "too large")) || (!refused && reply != ":1\r\n") {
+			if (rejected && !strings.Contains(reply, "too large")) || (!rejected && reply != ":1\r\n") {
 				t.Errorf("JSON.DEL with operand %s and pattern %s = %q, want rejected: %v",
-					right, pattern, reply, refused)
+					right, pattern, reply, rejected)
 			}
-			if refused && right != "$.pattern" && x.Index != before {
+			if rejected && right != "$.pattern" && x.Index != before {
 				t.Errorf("literal pattern %s reached the log, want it to be rejected earlier", pattern)
 			}
 		}
 	}
 }
 
-func TestDel_RemovesTheKeyWithTheLastValueOfTheRoot(t *testing.T) {
+func TestDel_RemovesTheKeyWhenTheRootBecomesEmpty(t *testing.T) {
 	db := newDatabase(t)
 	for _, c := range []struct {
 		text, path string
@@ -483,7 +483,7 @@ func TestMSet_ResolvesAllPathsBeforeItWrites(t *testing.T) {
 	newDatabase(t).want("-ERR new objects must be created at the root\r\n", "JSON.MSET", "k", "$", "{}", "k", "$.a", "1")
 }
 
-func TestArithmetic_RefusesAnIntegerOverflowExceptInEntriesOfVersion1(t *testing.T) {
+func TestArithmetic_RejectsIntegerOverflowSinceVersion2(t *testing.T) {
 	db := newDatabase(t)
 	for _, c := range [][4]string{
 		{"9223372036854775807", "JSON.NUMINCRBY", "1", "9223372036854775808"},
@@ -508,7 +508,7 @@ func TestArithmetic_RefusesAnIntegerOverflowExceptInEntriesOfVersion1(t *testing
 	}
 }
 
-func TestFilter_OrdersBooleansButNoContainersExceptInEntriesOfVersion1(t *testing.T) {
+func TestFilter_OrdersBooleansButNotContainersSinceVersion2(t *testing.T) {
 	db := newDatabase(t)
 	const document = `[false,true,[1],{"a":1},null]`
 	for _, c := range []struct{ filter, inVersion1, inVersion2 string }{
@@ -531,7 +531,7 @@ func TestFilter_OrdersBooleansButNoContainersExceptInEntriesOfVersion1(t *testin
 	}
 }
 
-func TestSet_WithNXNeedsASingularPathExceptInEntriesOfVersion1(t *testing.T) {
+func TestSet_NXRequiresASingularPathSinceVersion2(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", `{"a":1}`)
 	db.Version = clusterversion.V2
@@ -541,7 +541,7 @@ func TestSet_WithNXNeedsASingularPathExceptInEntriesOfVersion1(t *testing.T) {
 	db.wantDocument("k", `{"a":1}`)
 }
 
-func TestMerge_AcceptsTheOptionFormatFromVersion2(t *testing.T) {
+func TestMerge_AcceptsFormatOptionSinceVersion2(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.MERGE", "k", "$", `{"a":1}`, "FORMAT", "json")
 	db.want("-ERR syntax error\r\n", "JSON.MERGE", "k", "$", `{"a":2}`, "NX")
@@ -551,7 +551,7 @@ func TestMerge_AcceptsTheOptionFormatFromVersion2(t *testing.T) {
 	db.wantDocument("k", `{"a":1}`)
 }
 
-func TestFilter_MayLeaveOutTheFirstDot(t *testing.T) {
+func TestFilter_FirstDotIsOptional(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", `{"n":2,"l":[{"f":1},{"f":2,"g":{"h":3}}]}`)
 	for _, filter := range []string{"@f==2", "@f > 1", "@g.h", "@f==$n", "@*==2"} {
@@ -559,7 +559,7 @@ func TestFilter_MayLeaveOutTheFirstDot(t *testing.T) {
 	}
 }
 
-func TestFormat_IsRefusedByName(t *testing.T) {
+func TestFormat_ErrorNamesTheUnsupportedOption(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", `{"format":[1,2]}`)
 	for _, name := range []string{"JSON.GET", "JSON.ARRPOP"} {

@@ -173,7 +173,7 @@ func (m *model) removeMember(n *node, path string, i int) {
 	}
 }
 
-func TestEdits_GiveTheDocumentOfAModel(t *testing.T) {
+func TestEdits_MatchTheModel(t *testing.T) {
 	seeds := 3
 	changes := 100
 	if suite.Long {

@@ -65,7 +65,7 @@ func (d *document) itemsOf(id uint64) []byte {
 //
 // top is true for the root of the tree. If the change affects all of the root's pages, spliceItems
 // returns their items directly, which allows the tree to lose a level.
-func (d *document) spliceItems(items []byte, c cutOut, top bool) []byte {
+func (d *document) spliceItems(items []byte, c spliceOp, top bool) []byte {
 	if !hasPages(items) {
 		from, to := c.offsets(items)
 		return d.scratch.concat(items[:from], c.added, items[to:])
@@ -78,7 +78,7 @@ func (d *document) spliceItems(items []byte, c cutOut, top bool) []byte {
 	for end == start || before < c.to {
 		n, id, next := pageAt(items, end)
 		old := d.itemsOf(id)
-		part := cutOut{from: max(c.from-before, 0), to: min(c.to-before, n), added: c.added}
+		part := spliceOp{from: max(c.from-before, 0), to: min(c.to-before, n), added: c.added}
 		changed := d.spliceItems(old, part, false)
 		// The change was absorbed by a lower level, so this level stays the same.
 		if end == start && c.to <= before+n && bytes.Equal(changed, old) {
@@ -95,7 +95,7 @@ func (d *document) spliceItems(items []byte, c cutOut, top bool) []byte {
 		before += n
 	}
 	if len(middle) > 0 && len(middle) < pageBytes/4 && count(middle) < pageItems/4 {
-		start, end, middle = d.joinNeighbour(items, start, end, middle)
+		start, end, middle = d.joinNeighbor(items, start, end, middle)
 	}
 	if top && start == 0 && end == len(items) {
 		d.deletePages(items)
@@ -106,7 +106,7 @@ func (d *document) spliceItems(items []byte, c cutOut, top bool) []byte {
 
 // joinNeighbor avoids an underfull page by merging it with a sibling. It extends the range
 // items[start:end] by one adjacent page, if there is one, and adds that page's items to middle.
-func (d *document) joinNeighbour(items []byte, start, end int, middle []byte) (int, int, []byte) {
+func (d *document) joinNeighbor(items []byte, start, end int, middle []byte) (int, int, []byte) {
 	if end < len(items) {
 		_, id, next := pageAt(items, end)
 		return start, next, d.scratch.concat(middle, d.itemsOf(id), nil)

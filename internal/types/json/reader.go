@@ -33,7 +33,7 @@ func (r *Reader) start() *execution {
 // Result returns the work done by the most recent call. It also returns an error if that call had
 // an invalid path or exceeded a limit.
 func (r *Reader) Result() (steps int64, err error) {
-	if failure := cmp.Or(r.call.Refusal(), r.x.err); failure != nil {
+	if failure := cmp.Or(r.call.Rejection(), r.x.err); failure != nil {
 		err = failure
 	}
 	return r.call.Used().Work, err

@@ -24,7 +24,7 @@ func (db *database) read(limit int64, args ...string) (reply string, allocated u
 	return string(db.W.Buf), after.TotalAlloc - before.TotalAlloc
 }
 
-func TestGet_RefusesALongReplyBeforeItIsBuilt(t *testing.T) {
+func TestGet_RejectsALongReplyBeforeBuildingIt(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "deep", "$", strings.Repeat(`{"a":`, 100)+"1"+strings.Repeat("}", 100))
 	db.want(ok, "JSON.SET", "s", "$", `["`+strings.Repeat("x", 1<<20)+`"]`)

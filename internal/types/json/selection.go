@@ -71,7 +71,7 @@ func (s *selection) apply(by *selector, v value, visit func(to step, child value
 		return d.eachChild(v, visit)
 	case by.kind == selectFilter:
 		return d.eachChild(v, func(to step, child value) bool {
-			return !s.holds(by.filter, child) || visit(to, child)
+			return !s.eval(by.filter, child) || visit(to, child)
 		})
 	case by.name != nil:
 		child := d.member(v, by.name)

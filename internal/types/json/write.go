@@ -133,7 +133,7 @@ func doArrInsert(x *execution) {
 
 // insert parses texts and inserts the values into each selected array. indexFor returns the
 // insertion index for an array of n elements.
-func (x *execution) insert(texts [][]byte, place func(n int) int64) {
+func (x *execution) insert(texts [][]byte, indexFor func(n int) int64) {
 	if !x.pathArg(2) {
 		return
 	}
@@ -149,7 +149,7 @@ func (x *execution) insert(texts [][]byte, place func(n int) int64) {
 	values := x.parser.out
 	x.updateLengths(Array, func(old value, r *result) value {
 		n := d.length(old)
-		at := place(n)
+		at := indexFor(n)
 		if at < 0 || at > int64(n) {
 			x.fail(errInsertAt)
 		}
@@ -157,7 +157,7 @@ func (x *execution) insert(texts [][]byte, place func(n int) int64) {
 			return nil
 		}
 		r.number = n + len(texts)
-		return d.splice(old, cutOut{from: int(at), to: int(at), added: d.adoptAll(values)})
+		return d.splice(old, spliceOp{from: int(at), to: int(at), added: d.adoptAll(values)})
 	})
 }
 

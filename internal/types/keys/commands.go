@@ -68,7 +68,7 @@ func keyCommands() []*command.Spec {
 			Since: "2.6.0", Complexity: "O(N) where N is the total size of the values",
 			Syntax: "host port key destination-db:integer timeout:integer [COPY] [REPLACE] " +
 				"[authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
-			Role: command.RoleRefused, Access: command.AccessAdmin, Tag: command.TagMigrate,
+			Role: command.RoleRejected, Access: command.AccessAdmin, Tag: command.TagMigrate,
 			Summary: "Moves keys to another Redis, Valkey or VegaDB server. When using KEYS, pass an " +
 				"empty key argument.",
 			Tips: "nondeterministic_output",
@@ -179,7 +179,7 @@ func migrateKeys(args [][]byte) []int {
 		case "auth2":
 			i += 2
 		case "keys":
-			return command.KeyPlaces(i+1, len(args)-i-1, 1)
+			return command.KeyPositions(i+1, len(args)-i-1, 1)
 		}
 	}
 	return []int{3}

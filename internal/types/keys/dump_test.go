@@ -29,7 +29,7 @@ func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 			t.Fatalf("%s = %q, want no error", line, reply)
 		}
 	}
-	for key, look := range map[string][]string{
+	for key, reads := range map[string][]string{
 		"string": {"GET @"}, "list": {"LRANGE @ 0 -1"}, "set": {"SMEMBERS @"}, "zset": {"ZRANGE @ 0 -1 WITHSCORES"}, "hash": {"HGETALL @", "HPEXPIRETIME @ FIELDS 2 f g"},
 		"stream": {"XRANGE @ - +", "XINFO STREAM @ FULL", "XPENDING @ g", "XPENDING @ g - + 9"},
 	} {
@@ -39,7 +39,7 @@ func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 				t.Errorf("%s: RESTORE attempt %d = %q, want prefix %q", key, i+1, got, want)
 			}
 		}
-		for _, request := range look {
+		for _, request := range reads {
 			want := run(strings.Fields(strings.Replace(request, "@", key, 1))...)
 			got := run(strings.Fields(strings.Replace(request, "@", "copy", 1))...)
 			if got != want {

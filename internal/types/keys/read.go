@@ -12,7 +12,7 @@ const (
 // true, the command replies with the key's remaining time to live, and otherwise with its absolute
 // expiry time. unit is the reply's unit in milliseconds, and the result is rounded to the nearest
 // unit.
-func doTTL(left bool, unit int64) func(*command.Call) {
+func doTTL(remaining bool, unit int64) func(*command.Call) {
 	return func(c *command.Call) {
 		switch e := c.Peek(c.Args[1]); {
 		case e == nil:
@@ -21,7 +21,7 @@ func doTTL(left bool, unit int64) func(*command.Call) {
 			c.W.Int(replyNoExpiry)
 		default:
 			ms := e.ExpireAt
-			if left {
+			if remaining {
 				ms -= c.Now
 			}
 			c.W.Int(ms/unit + (ms%unit+unit/2)/unit)

@@ -14,7 +14,7 @@ import (
 func renameCommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "rename", Flags: command.FlagWrite, LastKey: 2, Overdraft: overdraftOfRename,
+			Name: "rename", Flags: command.FlagWrite, LastKey: 2, Overdraft: renameOverdraft,
 			KeyFlags: "RW access delete", OtherKeyFlags: "OW update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
 			Summary: "Renames a key, overwriting any existing key with the new name.",
@@ -163,7 +163,7 @@ func copyDatabases(args [][]byte) (numbers [][]byte) {
 
 // renameOverdraft is the Spec.Overdraft function of RENAME, which needs more memory only if the new
 // name is longer than the old one.
-func overdraftOfRename(args [][]byte) command.Overdraft {
+func renameOverdraft(args [][]byte) command.Overdraft {
 	if len(args[2]) > len(args[1]) {
 		return command.OrdinaryOverdraft
 	}

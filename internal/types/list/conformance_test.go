@@ -7,6 +7,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-func TestConformance_RepliesAreExactlyThoseOfRedis(t *testing.T) {
+func TestConformance_RepliesMatchRedis(t *testing.T) {
 	commandtest.Conformance(t, types.Table())
 }

@@ -32,12 +32,12 @@ func parseListEnd(word []byte) (end listEnd, err *resp.Error) {
 
 // push adds an element at this end of the list.
 func (end listEnd) push(list *store.Collection, value []byte) {
-	at, _ := end.places(list, 0)
+	at, _ := end.positions(list, 0)
 	list.Insert(at, value)
 }
 
 // positions returns the range [from, to) that the n elements at this end of the list occupy.
-func (end listEnd) places(list *store.Collection, n int) (from, to int) {
+func (end listEnd) positions(list *store.Collection, n int) (from, to int) {
 	if end == left {
 		return 0, n
 	}
@@ -47,7 +47,7 @@ func (end listEnd) places(list *store.Collection, n int) (from, to int) {
 // pop removes n elements from this end of the list and writes them to the reply, starting with the
 // outermost. The list must contain at least n elements.
 func (end listEnd) pop(c *command.Call, list *store.Collection, n int) {
-	from, to := end.places(list, n)
+	from, to := end.positions(list, n)
 	if !collection.MayReplyRange(c, list, from, to) {
 		return
 	}
@@ -82,7 +82,7 @@ func (end listEnd) doPushX(c *command.Call) {
 // doPop executes LPOP and RPOP.
 func (end listEnd) doPop(c *command.Call) {
 	if len(c.Args) > 3 {
-		parse.RefuseArity(c)
+		parse.RejectArity(c)
 		return
 	}
 	count, ok := parse.OptionalCount(c)
@@ -138,7 +138,7 @@ func moveElement(c *command.Call, from, to listEnd) {
 	if d == nil {
 		return
 	}
-	i, end := from.places(s, 1)
+	i, end := from.positions(s, 1)
 	if !collection.MayReplyRange(c, s, i, end) {
 		return
 	}
@@ -171,8 +171,8 @@ func (end listEnd) pushCommand() string {
 
 // moveEvent is the Spec.EventOf function of LMOVE and its variants. The source key reports a pop,
 // and the destination key reports a push.
-func moveEvent(args [][]byte, _ *command.KeyList, place int) string {
-	if place == 0 {
+func moveEvent(args [][]byte, _ *command.KeyList, keyIndex int) string {
+	if keyIndex == 0 {
 		return endAt(args[3]).popCommand()
 	}
 	return endAt(args[4]).pushCommand()
@@ -191,7 +191,7 @@ func orderMoveEvents(c *command.Call, from, to listEnd) {
 // multiPopEvent is the Spec.EventOf function of LMPOP and BLMPOP, whose LEFT or RIGHT argument
 // comes directly after the keys.
 func multiPopEvent(args [][]byte, keys *command.KeyList, _ int) string {
-	return endAt(args[keys.Place(keys.Len()-1)+1]).popCommand()
+	return endAt(args[keys.Position(keys.Len()-1)+1]).popCommand()
 }
 
 // endAt converts a LEFT or RIGHT argument, which must already have been validated, to a listEnd.

@@ -22,7 +22,7 @@ func doLIndex(c *command.Call) {
 	if !ok {
 		return
 	}
-	if i, ok := placeOf(index, list.Len()); ok {
+	if i, ok := resolveIndex(index, list.Len()); ok {
 		c.W.Bulk(list.At(i).Value)
 		return
 	}
@@ -31,7 +31,7 @@ func doLIndex(c *command.Call) {
 
 // resolveIndex converts an index argument to a position in a list of n elements. A negative index
 // counts from the tail, so -1 is the last element. ok is false if the index is out of range.
-func placeOf(index int64, n int) (i int, ok bool) {
+func resolveIndex(index int64, n int) (i int, ok bool) {
 	if index < 0 {
 		index += int64(n)
 	}
@@ -47,7 +47,7 @@ func doLSet(c *command.Call) {
 	if !ok {
 		return
 	}
-	i, ok := placeOf(index, list.Len())
+	i, ok := resolveIndex(index, list.Len())
 	if !ok {
 		c.W.Error(errIndexRange)
 		return
@@ -58,19 +58,19 @@ func doLSet(c *command.Call) {
 
 // openRange opens the list for LRANGE or LTRIM, and converts the command's inclusive start and stop
 // indexes to the positions [from, to). If it has replied with an error, list is nil.
-func rangeOf(c *command.Call) (list *store.Collection, from, to int) {
+func openRange(c *command.Call) (list *store.Collection, from, to int) {
 	first, last, err := parse.Integers(c.Args[2], c.Args[3])
 	if c.ReplyIfError(err) {
 		return nil, 0, 0
 	}
 	if list = openList(c); list != nil {
-		from, to = collection.Places(first, last, list.Len())
+		from, to = collection.Bounds(first, last, list.Len())
 	}
 	return list, from, to
 }
 
 func doLRange(c *command.Call) {
-	list, from, to := rangeOf(c)
+	list, from, to := openRange(c)
 	if list == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func doLRange(c *command.Call) {
 }
 
 func doLTrim(c *command.Call) {
-	list, from, to := rangeOf(c)
+	list, from, to := openRange(c)
 	if list == nil {
 		return
 	}

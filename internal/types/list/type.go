@@ -20,7 +20,7 @@ func Type() *command.Type {
 			Groups: []command.Group{
 				{Name: "list", Title: "Lists", Category: "list"},
 			},
-			Commands: slices.Concat(listCommands(), waitingListCommands()),
+			Commands: slices.Concat(listCommands(), blockingCommands()),
 		},
 		Encoding:          encoding,
 		Format:            rdb.List,

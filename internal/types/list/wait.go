@@ -10,10 +10,10 @@ import (
 // This file defines the blocking list commands. Their Do functions never block; see command.Wait
 // for how the waiting works.
 
-func waitingListCommands() []*command.Spec {
+func blockingCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
 	move := &command.Wait{Kind: store.KindList, Sources: 1, Limit: parse.TimeoutAt(-1), Ready: readyToMove}
-	batch := &command.Wait{Kind: store.KindList, Sources: 1, Limit: parse.TimeoutAt(5), Ready: readyToMoveBatch}
+	multiMove := &command.Wait{Kind: store.KindList, Sources: 1, Limit: parse.TimeoutAt(5), Ready: readyToMoveMany}
 	return []*command.Spec{
 		{
 			Name: "blpop", Flags: flags, KeyFlags: "RW access delete", LastKey: -2,
@@ -49,10 +49,10 @@ func waitingListCommands() []*command.Spec {
 		{
 			Name: "blmovem", Like: "lmovem", Flags: flags | command.FlagDenyOOM,
 			Unbounded: command.AlwaysUnbounded,
-			Syntax:    moveSyntax + " timeout" + batchSyntax,
+			Syntax:    moveSyntax + " timeout" + moveOptionsSyntax,
 			Summary:   "LMOVEM that waits until the source has an element, or with EXACTLY enough of them.",
-			Wait:      batch,
-			Do:        func(c *command.Call) { moveBatch(c, c.Args[6:]) },
+			Wait:      multiMove,
+			Do:        func(c *command.Call) { moveMany(c, c.Args[6:]) },
 		},
 		{
 			Name: "brpoplpush", Like: "rpoplpush", Flags: flags | command.FlagDenyOOM,
@@ -80,9 +80,9 @@ func readyToMove(c *command.Call, again bool) command.Found {
 
 // readyToMoveMany is the Wait.Ready function of BLMOVEM. With EXACTLY, the request keeps waiting
 // until the source has enough elements.
-func readyToMoveBatch(c *command.Call, again bool) command.Found {
+func readyToMoveMany(c *command.Call, again bool) command.Found {
 	found := readyToMove(c, again)
-	if b, err := parseBatch(c.Args[6:]); err == nil && b.exactly && int64(found.N) < b.count {
+	if b, err := parseMoveOptions(c.Args[6:]); err == nil && b.exactly && int64(found.N) < b.count {
 		found.Args = nil
 	}
 	return found

@@ -19,7 +19,7 @@ func members(reply string) (words []string) {
 	return words
 }
 
-func TestSRandMember_MembersAreDifferentAndComeFromTheSet(t *testing.T) {
+func TestSRandMember_ReturnsDistinctMembersOfTheSet(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	var all []string
 	for i := range 50 {
@@ -45,7 +45,7 @@ func TestSRandMember_MembersAreDifferentAndComeFromTheSet(t *testing.T) {
 	}
 }
 
-func TestSRandMember_RepeatedMembersHaveALimit(t *testing.T) {
+func TestSRandMember_RejectsHugeNegativeCount(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	x.Run([][]byte{[]byte("SADD"), []byte("s"), make([]byte, 16<<20)})
 	// Preallocate the buffer, because growing it would dominate the test's run time.
@@ -57,7 +57,7 @@ func TestSRandMember_RepeatedMembersHaveALimit(t *testing.T) {
 
 // Adding members that already exist must not change the key's version, because WATCH and
 // compare-and-set would otherwise report a conflict.
-func TestSAdd_OfAnExistingMemberChangesNothing(t *testing.T) {
+func TestSAdd_ExistingMemberKeepsVersion(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	version := func() string { return x.Line("VEGA VERSION s") }
 	x.Line("SADD s a b")
@@ -71,7 +71,7 @@ func TestSAdd_OfAnExistingMemberChangesNothing(t *testing.T) {
 // Small sets are stored in insertion order and large sets in hash order. The test combines sets of
 // both kinds, which hold multiples of 2 and of 3, and compares the results with the arithmetically
 // expected members.
-func TestCombinations_AgreeWithArithmeticAtAllSizes(t *testing.T) {
+func TestCombinations_AreCorrectForSmallAndLargeSets(t *testing.T) {
 	multiples := func(n int, wanted func(i int) bool) (all []string) {
 		for i := range n {
 			if wanted(i) {

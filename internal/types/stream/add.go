@@ -13,10 +13,10 @@ var errStreamTop = resp.Err("The ID specified in XADD is equal or smaller than t
 
 // parseXAdd parses an XADD request into its options, its ID and the entry's fields. If the request
 // is invalid, it replies with an error and returns nil fields.
-func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
+func parseXAdd(c *command.Call) (t trimOptions, id newID, fields [][]byte) {
 	t, at, err := parseTrimming(c.Args, true)
 	if err == nil && at == len(c.Args) {
-		parse.RefuseArity(c)
+		parse.RejectArity(c)
 		return t, id, nil
 	}
 	if err == nil {
@@ -33,7 +33,7 @@ func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
 	case err != nil:
 		c.W.Error(err)
 	case n < 2 || n%2 != 0:
-		parse.RefuseArity(c)
+		parse.RejectArity(c)
 	case id == newID{}:
 		c.W.Errf("The ID specified in XADD must be greater than 0-0")
 	default:
@@ -45,7 +45,7 @@ func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
 // doXAdd executes XADD. It appends the entry and then trims the stream if requested. If the request
 // is a retry of an idempotent request, it only replies with the ID of the original entry.
 func doXAdd(c *command.Call) {
-	t, wanted, fields := parseAddition(c)
+	t, wanted, fields := parseXAdd(c)
 	if fields == nil {
 		return
 	}
@@ -63,7 +63,7 @@ func doXAdd(c *command.Call) {
 		if t.once.key == nil {
 			t.once.key = contentKey(fields)
 		}
-		if first, repeated := p.find(t.once.request); repeated && !t.once.force {
+		if first, duplicate := p.find(t.once.request); duplicate && !t.once.force {
 			p.Duplicates++
 			p.save()
 			c.SetEvent(c.Args[1], command.Silent)
@@ -84,15 +84,15 @@ func doXAdd(c *command.Call) {
 		c.AddEvent(c.Args[1], "xtrim")
 	}
 	s.save()
-	recordAddition(c, &t.once, exact, id, fields)
+	recordXAdd(c, &t.once, exact, id, fields)
 	writeStreamID(c.W, id)
 }
 
 // recordXAdd records an XADD in the change log, with the ID that was assigned to the entry. If
 // exact is not nil, it replaces the request's trimming options; see stream.trim.
-func recordAddition(c *command.Call, once *idempotence, exact [][]byte, id streamID, fields [][]byte) {
-	place := len(c.Args) - len(fields) - 1 // position of the ID
-	options := c.Args[2:place]
+func recordXAdd(c *command.Call, once *idempotence, exact [][]byte, id streamID, fields [][]byte) {
+	idPos := len(c.Args) - len(fields) - 1 // position of the ID
+	options := c.Args[2:idPos]
 	if exact != nil {
 		options = append(exact, once.args...)
 		if once.force {
@@ -102,7 +102,7 @@ func recordAddition(c *command.Call, once *idempotence, exact [][]byte, id strea
 	var scratch [41]byte
 	text := id.text(scratch[:0])
 	if once.given { // IDMP requires the ID *, so keep the original argument
-		text = c.Args[place]
+		text = c.Args[idPos]
 	}
 	recordCommand(c, "xadd", options, text, fields)
 }

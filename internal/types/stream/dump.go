@@ -30,7 +30,7 @@ func (s *stream) dump() *rdb.Stream {
 		}
 		places[noConsumer] = rdb.NoConsumer
 		var released []pending
-		from, to := g.places(nil, streamID{}, maxStreamID)
+		from, to := g.positions(nil, streamID{}, maxStreamID)
 		for i := from; i < to; i++ {
 			p := g.pendingAt(i)
 			dumped := p.dump()
@@ -141,7 +141,7 @@ func (s *stream) restoreRecent(from *rdb.Stream, now int64) {
 	for _, producer := range from.Producers.List {
 		for _, r := range producer.Requests {
 			if id := streamID(r.Entry); !id.less(p.oldest) {
-				p.remember(request{producer.Name, r.Key}, id)
+				p.insert(request{producer.Name, r.Key}, id)
 			}
 		}
 	}

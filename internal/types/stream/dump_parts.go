@@ -81,7 +81,7 @@ func readOutline(outline *store.Collection, elements store.Elements) (counts map
 		switch e.Key[0] {
 		case sidePending:
 			counts[string(e.Key[:len(e.Key)-idBytes])]++
-			p := pendingOf(streamID{}, e.Value)
+			p := decodePending(streamID{}, e.Value)
 			keep = p.consumer == noConsumer || p.times == math.MaxInt64 // see rdb.Group.UsesRelease
 		case sideOwned:
 			counts[string(e.Key[:len(e.Key)-idBytes])]++
@@ -121,6 +121,6 @@ func records[T any](
 	}}
 }
 
-func dumpPendingRecord(id streamID, value []byte) rdb.Pending { return pendingOf(id, value).dump() }
+func dumpPendingRecord(id streamID, value []byte) rdb.Pending { return decodePending(id, value).dump() }
 
 func dumpOwnedRecord(id streamID, _ []byte) rdb.StreamID { return rdb.StreamID(id) }

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestStreamEntry_KeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
+func TestStreamEntry_KeysSortInIDOrder(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		number := func() uint64 { return rapid.Uint64().Draw(t, "number") }
 		s := stream{entryFormat: entryFormat{hasBase: true, base: number()}}
@@ -35,7 +35,7 @@ func TestStreamEntry_KeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
 	})
 }
 
-func TestStreamEntry_EntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
+func TestStreamEntry_FieldsRoundTripWithAnyShape(t *testing.T) {
 	word := rapid.SampledFrom([]string{"", "a", "0", "007", "-0", "-5", "+5", "12", "9223372036854775807", "9223372036854775808", strings.Repeat("x", 130)})
 	property.Check(t, func(t *rapid.T) {
 		f := entryFormat{hasBase: true}
@@ -57,7 +57,7 @@ func TestStreamEntry_EntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
 
 // The test guards the stored format. It loads a hand-encoded stream whose only entry is 5-1, with
 // the field a and the value 7, and then appends to the stream and reads it back.
-func TestStreamEntry_StoredFormatCanBeReadAndContinued(t *testing.T) {
+func TestStreamEntry_StoredFormatCanBeReadAndAppendedTo(t *testing.T) {
 	id := string(streamID{5, 1}.append(nil))
 	numbers := id + string(make([]byte, 23)) + "\x01\x00\x00\x00\x00"
 	value := "\x01\x02\x01\x01\x02\x01\x0f" + "\x01\x01\x00\x38" + numbers + "\x00\x00\x00\x00\x00\x00\x00\x04\x03\x01\x01a"

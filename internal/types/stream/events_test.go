@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-func TestXDelEx_HasAnEventOnlyIfItDeletes(t *testing.T) {
+func TestXDelEx_PublishesEventOnlyIfItDeletes(t *testing.T) {
 	prepare := func(x *commandtest.Executor) {
 		x.Line("XADD s 1-1 f v")
 		x.Line("XGROUP CREATE s g 0")

@@ -41,7 +41,7 @@ type pending struct {
 }
 
 // decodeGroup decodes a group's record. See stream.go for the layout of all records.
-func groupOf(s *stream, name, v []byte) *group {
+func decodeGroup(s *stream, name, v []byte) *group {
 	g := &group{
 		stream: s, name: name, number: be.Uint32(v), last: streamIDOf(v[4:]),
 		read: int64(be.Uint64(v[20:])), newest: be.Uint32(v[28:]),
@@ -59,7 +59,7 @@ func (s *stream) group(name []byte) *group {
 	if !ok {
 		return nil
 	}
-	return groupOf(s, name, e.Value)
+	return decodeGroup(s, name, e.Value)
 }
 
 // groups returns all groups, sorted by name.
@@ -67,7 +67,7 @@ func (s *stream) groups() (all []*group) {
 	from, to := s.span([]byte{sideGroup})
 	s.addWork(to - from)
 	for e := range collection.Range(s.side, from, to, false) {
-		all = append(all, groupOf(s, e.Key[1:], e.Value))
+		all = append(all, decodeGroup(s, e.Key[1:], e.Value))
 	}
 	return all
 }
@@ -103,7 +103,7 @@ func (g *group) destroy() {
 }
 
 // decodeConsumer decodes a consumer's record.
-func consumerOf(g *group, name, v []byte) *consumer {
+func decodeConsumer(g *group, name, v []byte) *consumer {
 	return &consumer{
 		group: g, name: name, number: be.Uint32(v),
 		seen: int64(be.Uint64(v[4:])), active: int64(be.Uint64(v[12:])),
@@ -116,7 +116,7 @@ func (g *group) consumer(name []byte) *consumer {
 	if !ok {
 		return nil
 	}
-	return consumerOf(g, name, e.Value)
+	return decodeConsumer(g, name, e.Value)
 }
 
 // consumers returns the group's consumers, sorted by name.
@@ -124,7 +124,7 @@ func (g *group) consumers() (all []*consumer) {
 	from, to := g.span(g.groupKey(sideConsumer))
 	g.addWork(to - from)
 	for e := range collection.Range(g.side, from, to, false) {
-		all = append(all, consumerOf(g, e.Key[5:], e.Value)) // skip the kind and group number
+		all = append(all, decodeConsumer(g, e.Key[5:], e.Value)) // skip the kind and group number
 	}
 	return all
 }
@@ -198,14 +198,14 @@ func (g *group) nameOf(number uint32) []byte {
 }
 
 // decodePending decodes a pending entry's record.
-func pendingOf(id streamID, v []byte) pending {
+func decodePending(id streamID, v []byte) pending {
 	return pending{id, be.Uint32(v), int64(be.Uint64(v[4:])), int64(be.Uint64(v[12:]))}
 }
 
 // positions returns the range [from, to) of side collection records for the pending entries with
 // IDs from first through last. It covers only the entries of owner, or the entries of the whole
 // group if owner is nil.
-func (g *group) places(owner *consumer, first, last streamID) (from, to int) {
+func (g *group) positions(owner *consumer, first, last streamID) (from, to int) {
 	if last.less(first) {
 		return 0, 0
 	}
@@ -228,7 +228,7 @@ func (g *group) pendingAt(i int) pending {
 		p, _ := g.pending(id)
 		return p
 	}
-	return pendingOf(id, e.Value)
+	return decodePending(id, e.Value)
 }
 
 // pending looks up a pending entry by ID.
@@ -237,7 +237,7 @@ func (g *group) pending(id streamID) (p pending, ok bool) {
 	if !ok {
 		return p, false
 	}
-	return pendingOf(id, e.Value), true
+	return decodePending(id, e.Value), true
 }
 
 // assign stores p as a pending entry owned by p.consumer, and updates the indexes. before is the

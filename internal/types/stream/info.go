@@ -13,7 +13,7 @@ import (
 
 // rejectArguments replies with the error that Redis returns when a subcommand has invalid
 // arguments.
-func refuseArguments(c *command.Call) {
+func rejectArguments(c *command.Call) {
 	c.W.Errf("unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
 		command.Quoted(c.Args[1]), bytes.ToUpper(c.Args[0]))
 }
@@ -58,7 +58,7 @@ func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool
 				return o, false
 			}
 		default:
-			refuseArguments(c)
+			rejectArguments(c)
 			return o, false
 		}
 	}
@@ -88,7 +88,7 @@ func doXGroupCreate(c *command.Call) {
 		return
 	}
 	if len(c.Args) > 8 { // an option was given twice
-		refuseArguments(c)
+		rejectArguments(c)
 		return
 	}
 	last := s.last
@@ -117,7 +117,7 @@ func doXGroupSetID(c *command.Call) {
 		return
 	}
 	if len(c.Args) > 7 { // an option was given twice
-		refuseArguments(c)
+		rejectArguments(c)
 		return
 	}
 	g.last = g.stream.last
@@ -246,7 +246,7 @@ func doXInfoStream(c *command.Call) {
 			count = cmp.Or(n, -1) // 0 means all
 		}
 	default:
-		refuseArguments(c)
+		rejectArguments(c)
 		return
 	}
 	var more []any
@@ -282,12 +282,12 @@ func (s *stream) info() []any {
 }
 
 // writeEntryAt writes the entry at the given position, or null if the stream is empty.
-func (s *stream) writeEntryAt(w *resp.Writer, place int) {
+func (s *stream) writeEntryAt(w *resp.Writer, pos int) {
 	if s.Len() == 0 {
 		w.Null()
 		return
 	}
-	s.writeEntry(w, s.At(place))
+	s.writeEntry(w, s.At(pos))
 }
 
 // writeGroups writes the groups for XINFO STREAM FULL. It lists at most count pending entries per
@@ -330,7 +330,7 @@ func (g *group) writeConsumers(c *command.Call, count int64) {
 // writePending writes the first count pending entries of owner, or of the whole group if owner is
 // nil.
 func (g *group) writePending(w *resp.Writer, owner *consumer, count int64) {
-	from, to := g.places(owner, streamID{}, maxStreamID)
+	from, to := g.positions(owner, streamID{}, maxStreamID)
 	to = endOf(from, to, count)
 	g.addWork(to - from)
 	w.Array(to - from)

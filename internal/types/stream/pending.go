@@ -90,7 +90,7 @@ func doXPending(c *command.Call) {
 		}
 	}
 	collection.ReplyCounted(c.W, c.W.Array, func() (n int) {
-		for i, to := g.places(owner, first, last); i < to && int64(n) < count; i++ {
+		for i, to := g.positions(owner, first, last); i < to && int64(n) < count; i++ {
 			p := g.pendingAt(i)
 			g.addWork(1)
 			if !p.idleFor(idle, c.Now) {
@@ -172,7 +172,7 @@ func (t *claim) mayClaimFrom(c *command.Call, first streamID, count int64) bool 
 		return true
 	}
 	g := t.group
-	i, end := g.places(nil, first, maxStreamID)
+	i, end := g.positions(nil, first, maxStreamID)
 	for attempts := count * claimAttempts; attempts > 0 && count > 0 && i < end; attempts-- {
 		p := g.pendingAt(i)
 		i++
@@ -348,7 +348,7 @@ func doXAutoClaim(c *command.Call) {
 // pending entries that were found to be deleted from the stream.
 func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 	g := t.group
-	i, _ := g.places(nil, first, maxStreamID)
+	i, _ := g.positions(nil, first, maxStreamID)
 	_, end := g.span(g.groupKey(sidePending))
 	var next streamID // stays 0-0 if the scan reaches the end
 	var gone []streamID

@@ -33,7 +33,7 @@ import (
 
 // maxExpiredPerAdd is the maximum number of expired requests that are removed each time a new
 // request is recorded.
-const expiredAtOnce = 16
+const maxExpiredPerAdd = 16
 
 // request identifies an idempotent XADD by its producer and idempotency key.
 type request struct{ producer, key []byte }
@@ -103,19 +103,19 @@ func (p *producers) find(r request) (id streamID, ok bool) {
 
 // insert records the entry ID for a request. If the producer then has more than MaxRequests
 // requests, its oldest request is evicted. The caller must call save.
-func (p *producers) remember(r request, id streamID) {
-	p.forget(r)
+func (p *producers) insert(r request, id streamID) {
+	p.evict(r)
 	var scratch [16]byte
 	p.put(r.append(p.key(sideRequest)), id.append(scratch[:0]))
 	p.put(append(id.append(p.producerKey(r.producer)), r.key...), nil)
 	p.put(r.append(id.append(p.key(sideExpiring))), nil)
 	prefix := p.producerKey(r.producer)
 	if from, to := p.span(prefix); uint64(to-from) > p.MaxRequests {
-		p.forget(request{r.producer, bytes.Clone(p.side.At(from).Key[len(prefix)+16:])})
+		p.evict(request{r.producer, bytes.Clone(p.side.At(from).Key[len(prefix)+16:])})
 	}
 }
 
-func (p *producers) forget(r request) {
+func (p *producers) evict(r request) {
 	id, ok := p.stored(r)
 	if !ok {
 		return
@@ -135,14 +135,14 @@ func (p *producers) live() (from, to int) {
 // record removes up to maxExpiredPerAdd expired requests, inserts a new request, and saves the
 // counters.
 func (p *producers) record(r request, id streamID) {
-	for range expiredAtOnce {
+	for range maxExpiredPerAdd {
 		first := p.side.BelowKey(p.key(sideExpiring), false)
 		if live, _ := p.live(); live == first {
 			break
 		}
-		p.forget(requestOf(p.side.At(first).Key[1+16:]))
+		p.evict(requestOf(p.side.At(first).Key[1+16:]))
 	}
-	p.remember(r, id)
+	p.insert(r, id)
 	p.Added++
 	p.save()
 }
@@ -289,17 +289,17 @@ func doXCfgSet(c *command.Call) {
 	if s == nil {
 		return
 	}
-	seconds, most, err := parseSettings(c.Args[2:])
+	seconds, maxRequests, err := parseSettings(c.Args[2:])
 	if c.ReplyIfError(err) {
 		return
 	}
 	p := s.producers(c.Now)
 	seconds = cmp.Or(seconds, p.Seconds)
-	most = cmp.Or(most, p.MaxRequests)
+	maxRequests = cmp.Or(maxRequests, p.MaxRequests)
 	// As documented by Redis, changing either setting discards all recorded requests.
-	if seconds != p.Seconds || most != p.MaxRequests {
+	if seconds != p.Seconds || maxRequests != p.MaxRequests {
 		p.Seconds = seconds
-		p.MaxRequests = most
+		p.MaxRequests = maxRequests
 		p.save()
 		for _, kind := range [...]byte{sideRequest, sideProduced, sideExpiring} {
 			s.side.Cut(s.span(s.key(kind)))
@@ -309,7 +309,7 @@ func doXCfgSet(c *command.Call) {
 }
 
 // parseSettings parses the options of XCFGSET. It returns 0 for an option that was not given.
-func parseSettings(args [][]byte) (seconds, most uint64, err *resp.Error) {
+func parseSettings(args [][]byte) (seconds, maxRequests uint64, err *resp.Error) {
 	if len(args) == 0 {
 		return 0, 0, resp.Err("At least one parameter must be specified")
 	}
@@ -318,21 +318,21 @@ func parseSettings(args [][]byte) (seconds, most uint64, err *resp.Error) {
 		case resp.EqualFold(args[0], "idmp-duration") && more:
 			err = parseSetting(&seconds, args[1], "IDMP-DURATION", rdb.MostSeconds, "seconds")
 		case resp.EqualFold(args[0], "idmp-maxsize") && more:
-			err = parseSetting(&most, args[1], "IDMP-MAXSIZE", rdb.MostRequests, "entries")
+			err = parseSetting(&maxRequests, args[1], "IDMP-MAXSIZE", rdb.MostRequests, "entries")
 		default:
 			err = command.ErrSyntax
 		}
 	}
-	return seconds, most, err
+	return seconds, maxRequests, err
 }
 
-func parseSetting(to *uint64, arg []byte, name string, most int64, unit string) *resp.Error {
+func parseSetting(to *uint64, arg []byte, name string, limit int64, unit string) *resp.Error {
 	n, err := parse.Integer(arg)
 	switch {
 	case *to != 0:
 		return resp.Errf("%s specified multiple times", name)
-	case err == nil && (n < 1 || n > most):
-		return resp.Errf("%s must be between 1 and %d %s", name, most, unit)
+	case err == nil && (n < 1 || n > limit):
+		return resp.Errf("%s must be between 1 and %d %s", name, limit, unit)
 	}
 	*to = uint64(n)
 	return err

@@ -173,7 +173,7 @@ func streamReadKeys(args [][]byte) []int {
 			i += 2
 		case "streams":
 			if n := (len(args) - i - 1) / 2; n > 0 {
-				return command.KeyPlaces(i+1, n, 1)
+				return command.KeyPositions(i+1, n, 1)
 			}
 		}
 	}

@@ -89,7 +89,7 @@ func TestXReadGroup_ClaimTakesReleasedThenLongestIdleThenNewEntries(t *testing.T
 
 // The delivery-time index that CLAIM uses must stay correct when entries are acknowledged, deleted
 // or redelivered, and when a consumer or the whole group is removed.
-func TestXReadGroup_ClaimFollowsEveryChangeOfThePendingEntries(t *testing.T) {
+func TestXReadGroup_ClaimReflectsChangesToPendingEntries(t *testing.T) {
 	s := newGroupScript(t)
 	s.want("XREADGROUP GROUP g b CLAIM 1000 STREAMS s >", "s 5-1 f v 0 0")
 	s.Advance(time.Second)
@@ -123,7 +123,7 @@ func TestXReadGroup_QuotaCountsClaimedEntries(t *testing.T) {
 
 // A retry must be detected until the default retention of 100 seconds has passed, and not after
 // that. The same must hold for a copy of the stream made with DUMP and RESTORE.
-func TestXAdd_RequestIsRememberedForTheDurationAlsoInACopy(t *testing.T) {
+func TestXAdd_DetectsRetriesUntilTheRequestExpires(t *testing.T) {
 	s := newScript(t)
 	s.want("XADD s IDMP p i * f v", "1700000000000-0")
 	s.Advance(100*time.Second - time.Millisecond)
@@ -140,7 +140,7 @@ func TestXAdd_RequestIsRememberedForTheDurationAlsoInACopy(t *testing.T) {
 	}
 }
 
-func TestXAdd_RemovesTheRequestsOfProducersThatHaveGone(t *testing.T) {
+func TestXAdd_RemovesExpiredRequestsOfOtherProducers(t *testing.T) {
 	s := newScript(t)
 	for i := range 100 {
 		s.Line(fmt.Sprintf("XADD s IDMP gone%d i MAXLEN 0 * f v", i))
@@ -154,7 +154,7 @@ func TestXAdd_RemovesTheRequestsOfProducersThatHaveGone(t *testing.T) {
 	}
 }
 
-func TestXAdd_ForceRecordsAnEntryOfAnotherServer(t *testing.T) {
+func TestXAdd_ForceAddsEntryWithExplicitID(t *testing.T) {
 	s := newScript(t)
 	s.want("XADD s IDMP p i FORCE 1700000000000-5 f v", "1700000000000-5")
 	s.want("XADD s IDMP p i FORCE 1700000000000-9 f v", "1700000000000-9")
@@ -162,7 +162,7 @@ func TestXAdd_ForceRecordsAnEntryOfAnotherServer(t *testing.T) {
 	s.wantPart("XINFO STREAM s", "iids-tracked 1")
 }
 
-func TestXAdd_RecognizesTheContentThatRedisHasRecorded(t *testing.T) {
+func TestXAdd_IdmpAutoMatchesHashRecordedByRedis(t *testing.T) {
 	// The payload is the output of DUMP in Redis 8.8.0 after XADD t IDMPAUTO p * a b cc ddd.
 	payload, _ := hex.DecodeString("1b0110000001a2b3ac6dcd000000000000000026260000000c0001010001020181610282636303" +
 		"000102010001000181620283646464040501ff0181000001a2b3ac6dcd0081000001a2b3ac6dcd000000010040644064010170" +

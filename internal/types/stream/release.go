@@ -47,8 +47,8 @@ func (p pending) idle(now int64) int64 {
 
 // idleFor reports whether the entry has been idle for at least minIdle milliseconds, and may
 // therefore be claimed. A released entry can always be claimed.
-func (p pending) idleFor(least, now int64) bool {
-	return least <= 0 || p.consumer == noConsumer || now-p.at >= least
+func (p pending) idleFor(minIdle, now int64) bool {
+	return minIdle <= 0 || p.consumer == noConsumer || now-p.at >= minIdle
 }
 
 // oneMore increments a delivery count. It saturates at math.MaxInt64, which is the count that XNACK
@@ -97,7 +97,7 @@ func (g *group) index() (steps int) {
 func (g *group) allPending() (all []pending) {
 	from, to := g.span(g.groupKey(sidePending))
 	for e := range collection.Range(g.side, from, to, false) {
-		all = append(all, pendingOf(streamIDOf(e.Key[5:]), e.Value))
+		all = append(all, decodePending(streamIDOf(e.Key[5:]), e.Value))
 	}
 	slices.SortStableFunc(all, byTime)
 	return all
@@ -136,14 +136,14 @@ func (g *group) release(p pending) {
 }
 
 // nackRequest is a parsed XNACK request.
-type refusal struct {
+type nackRequest struct {
 	silent, fatal bool
 	ids           [][]byte
 	times         int64 // RETRYCOUNT, or -1 to derive the delivery count from the mode
 	force         bool  // also release entries that are not pending
 }
 
-func (r *refusal) parse(args [][]byte) (err *resp.Error) {
+func (r *nackRequest) parse(args [][]byte) (err *resp.Error) {
 	r.times = -1
 	r.silent = resp.EqualFold(args[0], "silent")
 	r.fatal = resp.EqualFold(args[0], "fatal")
@@ -186,7 +186,7 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 // deliveries returns the delivery count to store for a released entry, given its current count.
 // Unless RETRYCOUNT overrides it, SILENT decrements the count, FAIL leaves it unchanged, and FATAL
 // sets it to the maximum.
-func (r *refusal) deliveries(before int64) int64 {
+func (r *nackRequest) deliveries(before int64) int64 {
 	switch {
 	case r.times >= 0:
 		return r.times
@@ -203,7 +203,7 @@ func doXNack(c *command.Call) {
 	if g == nil {
 		return
 	}
-	var r refusal
+	var r nackRequest
 	var ids []streamID
 	err := r.parse(c.Args[3:])
 	if err == nil {

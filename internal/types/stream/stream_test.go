@@ -112,7 +112,7 @@ func checkSide(t *testing.T, x *commandtest.Executor, after string) {
 						after, c.number, rest, g.nameOf(c.number))
 				}
 			case sidePending:
-				p := pendingOf(streamIDOf(rest), e.Value)
+				p := decodePending(streamIDOf(rest), e.Value)
 				if _, ok := s.side.Get(p.id.append(s.key(sideOwned, g.number, p.consumer))); !ok || g.nameOf(p.consumer) == nil {
 					t.Fatalf("after %s: pending entry %v is not indexed under its consumer %d, or the "+
 						"consumer does not exist", after, p.id, p.consumer)

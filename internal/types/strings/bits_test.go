@@ -17,7 +17,7 @@ func set(x *commandtest.Executor, key string, value []byte) {
 
 // BITOP and BITCOUNT process eight bytes at a time, so the test uses random lengths that cover
 // every remainder, and compares the results with a simple byte-by-byte computation.
-func TestBitOp_AgreesWithALoopOverBytes(t *testing.T) {
+func TestBitOp_MatchesBytewiseComputation(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {

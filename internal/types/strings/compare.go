@@ -122,7 +122,7 @@ func delEXKeyFlags(args [][]byte) string {
 
 func doDelEX(c *command.Call) {
 	if len(c.Args) != 2 && len(c.Args) != 4 {
-		parse.RefuseArity(c)
+		parse.RejectArity(c)
 		return
 	}
 	switch e := c.Peek(c.Args[1]); {

@@ -9,7 +9,7 @@ import (
 
 // The expected keyspace events were recorded from Redis 8.8. For COPY and RENAME, Redis publishes a
 // "new" event even if the destination key already existed.
-func TestEvents_OfStringsAreThoseOfRedis(t *testing.T) {
+func TestEvents_StringCommandsMatchRedis(t *testing.T) {
 	prepare := func(x *commandtest.Executor) {
 		x.Line("SET s v EX 1000")
 		x.Line("SET n 5 EX 1000")

@@ -38,7 +38,7 @@ func withDenseSketch(t *testing.T) (*commandtest.Executor, []byte) {
 
 // Release 0.1.0 executes PFADD by storing the result of hyperloglog.Add. Updating the value in
 // place must produce identical bytes, or replicas running different releases would diverge.
-func TestPFAdd_InPlaceGivesTheBytesOfACopy(t *testing.T) {
+func TestPFAdd_InPlaceUpdateMatchesAdd(t *testing.T) {
 	x, value := withDenseSketch(t)
 	for from := 1990; from < 6000; from += 5 { // the first few elements were already added
 		elements := visitors(from, from+5)
@@ -66,7 +66,7 @@ func TestPFAdd_InPlaceGivesTheBytesOfACopy(t *testing.T) {
 	}
 }
 
-func TestPFAdd_InPlaceLeavesSnapshotsAndCopiesAlone(t *testing.T) {
+func TestPFAdd_InPlaceUpdateDoesNotAffectSnapshotsOrCopies(t *testing.T) {
 	x, before := withDenseSketch(t)
 	view := x.Data.NewView()
 	defer view.Close()

@@ -110,19 +110,19 @@ func integer(n int64) *big.Float { return new(big.Float).SetInt64(n) }
 func (x *boundedIncrement) bounds() (lower, upper *big.Float, err *resp.Error) {
 	lower = integer(math.MinInt64)
 	upper = integer(math.MaxInt64)
-	fault := "an integer or out of range"
+	expected := "an integer or out of range"
 	if x.float {
 		upper = parse.LargestFloat()
 		lower.Neg(upper)
-		fault = "a valid float"
+		expected = "a valid float"
 	}
 	lower, lowerOK := x.number(x.lower, lower)
 	upper, upperOK := x.number(x.upper, upper)
 	switch {
 	case !lowerOK:
-		err = resp.Errf("LBOUND is not %s", fault)
+		err = resp.Errf("LBOUND is not %s", expected)
 	case !upperOK:
-		err = resp.Errf("UBOUND is not %s", fault)
+		err = resp.Errf("UBOUND is not %s", expected)
 	case lower.Cmp(upper) > 0:
 		err = errBounds
 	}

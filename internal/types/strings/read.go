@@ -33,7 +33,7 @@ func isReversed(first, last int64) bool { return last < first && first < 0 }
 // or bits. Negative offsets count from the end, and offsets before the start of the string are
 // clamped to the start.
 func clampRange(first, last, n int64) (from, to int64) {
-	return collection.Places(first, max(last, -n), n)
+	return collection.Bounds(first, max(last, -n), n)
 }
 
 func doGet(c *command.Call) {

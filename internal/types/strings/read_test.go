@@ -24,7 +24,7 @@ func (a *account) Give(n int) { a.remaining += n }
 
 // GET must fail if its reply exceeds the reply limit or the memory available in the account.
 // Whether or not it succeeds, it must return all the memory that it took from the account.
-func TestGet_StaysWithinTheLimitsOfItsReply(t *testing.T) {
+func TestGet_RespectsReplyAndBufferLimits(t *testing.T) {
 	const large = 1 << 20
 	for _, c := range []struct {
 		value, limit, remaining int

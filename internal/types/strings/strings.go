@@ -112,7 +112,7 @@ func doIncrByFloat(c *command.Call) {
 
 func doMSetNX(c *command.Call) {
 	if len(c.Args)%2 == 0 {
-		parse.RefuseArity(c)
+		parse.RejectArity(c)
 		return
 	}
 	for i := 1; i < len(c.Args); i += 2 {
@@ -138,12 +138,12 @@ func doMSetEX(c *command.Call) {
 		c.W.Errf("wrong number of key-value pairs")
 		return
 	}
-	places := command.KeyPlaces(2, int(n), 2)
+	positions := command.KeyPositions(2, int(n), 2)
 	o, err := parseStringOptions(c.Args[0], c.Args[2+2*n:], allowedMSetEX, c.Now)
 	if c.ReplyIfError(err) {
 		return
 	}
-	for _, i := range places {
+	for _, i := range positions {
 		violated := command.IfPresent
 		if c.Peek(c.Args[i]) != nil {
 			violated = command.IfAbsent
@@ -153,7 +153,7 @@ func doMSetEX(c *command.Call) {
 			return
 		}
 	}
-	for _, i := range places {
+	for _, i := range positions {
 		at := o.expireAt
 		if o.flags&command.KeepTTL != 0 {
 			at = c.ExpiryOf(c.Args[i])

@@ -28,17 +28,17 @@ func sortedCombinations() []*command.Spec {
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
 			Since:    "6.2.0", Complexity: union, Syntax: sources + weights + " [WITHSCORES]",
 			Summary: "Returns the union of the given sorted sets.",
-			Do:      inAny.reply,
+			Do:      opUnion.reply,
 		},
 		{
 			Name: "zinter", Like: "zunion", Complexity: inter,
 			Summary: "Returns the intersection of the given sorted sets.",
-			Do:      inEach.reply,
+			Do:      opInter.reply,
 		},
 		{
 			Name: "zdiff", Like: "zunion", Complexity: diff, Syntax: sources + " [WITHSCORES]",
 			Summary: "Returns the members of the first sorted set that are not in any of the others.",
-			Do:      onlyFirst.reply,
+			Do:      opDiff.reply,
 		},
 		{
 			Name: "zintercard", Like: "zinter", Since: "7.0.0", Syntax: sources + " [LIMIT limit:integer]",
@@ -50,20 +50,20 @@ func sortedCombinations() []*command.Spec {
 			KeySpecs: []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
 			Since:    "2.0.0", Complexity: union, Syntax: "destination:key " + sources + weights,
 			Summary: "Stores the union of the given sorted sets in a key and returns its size.",
-			Do:      inAny.store,
+			Do:      opUnion.store,
 			Growth:  command.GrowthOfResult,
 		},
 		{
 			Name: "zinterstore", Like: "zunionstore", Complexity: inter,
 			Summary: "Stores the intersection of the given sorted sets in a key and returns its size.",
-			Do:      inEach.store,
+			Do:      opInter.store,
 		},
 		{
 			Name: "zdiffstore", Like: "zunionstore",
 			Since: "6.2.0", Complexity: diff, Syntax: "destination:key " + sources,
 			Summary: "Stores the members of the first sorted set that are not in any of the others, and " +
 				"returns their count.",
-			Do: onlyFirst.store,
+			Do: opDiff.store,
 		},
 	}
 }
@@ -72,9 +72,9 @@ func sortedCombinations() []*command.Spec {
 type setOperation uint8
 
 const (
-	inAny setOperation = iota
-	inEach
-	onlyFirst
+	opUnion setOperation = iota
+	opInter
+	opDiff
 )
 
 // source is one input of a set operation. It is either a sorted set or a plain set, whose members
@@ -165,7 +165,7 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 	}
 	// Process the smallest source first. The order is visible to clients, because floating-point
 	// sums depend on it.
-	if m.op != onlyFirst {
+	if m.op != opDiff {
 		slices.SortStableFunc(m.sources, func(a, b source) int { return cmp.Compare(a.Len(), b.Len()) })
 	}
 	return true
@@ -174,7 +174,7 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 var errWeight = resp.Err("weight value is not a float")
 
 func (m *sortedMerge) options(args [][]byte, options mergeOptions) *resp.Error {
-	weighted := m.op != onlyFirst && options != mergeCounts
+	weighted := m.op != opDiff && options != mergeCounts
 	for len(args) > 0 {
 		switch word := parse.Keyword(args[0]); {
 		case weighted && len(args) > len(m.sources) && word == "weights":
@@ -227,7 +227,7 @@ type scored struct {
 // result computes the result, sorted by score and then by member. It returns nil if the command has
 // exceeded its limits.
 func (m *sortedMerge) result(c *command.Call) (found []scored) {
-	if m.op == inAny {
+	if m.op == opUnion {
 		found = m.union(c)
 	} else {
 		m.filter(c, func(member []byte, score float64) bool {
@@ -246,7 +246,7 @@ func (m *sortedMerge) result(c *command.Call) (found []scored) {
 }
 
 func (m *sortedMerge) union(c *command.Call) (found []scored) {
-	place := map[string]int{}
+	index := map[string]int{}
 	for i := range m.sources {
 		s := &m.sources[i]
 		for _, e := range s.From(0) {
@@ -254,14 +254,14 @@ func (m *sortedMerge) union(c *command.Call) (found []scored) {
 				return nil
 			}
 			score := orZero(s.score(e))
-			if at, again := place[string(e.Key)]; again {
+			if at, again := index[string(e.Key)]; again {
 				found[at].score = m.aggregate.of(found[at].score, score)
 				continue
 			}
 			if !c.MayBorrow(command.MergedBytes + len(e.Key)) {
 				return nil
 			}
-			place[string(e.Key)] = len(found)
+			index[string(e.Key)] = len(found)
 			found = append(found, scored{e.Key, score})
 		}
 	}
@@ -275,7 +275,7 @@ func (m *sortedMerge) filter(c *command.Call, each func(member []byte, score flo
 	for _, e := range first.From(0) {
 		c.AddWork(1)
 		score, kept := m.lookUp(c, e.Key, orZero(first.score(e)))
-		if (kept && !each(e.Key, score)) || c.Refused() {
+		if (kept && !each(e.Key, score)) || c.Rejected() {
 			return
 		}
 	}
@@ -289,7 +289,7 @@ func (m *sortedMerge) lookUp(c *command.Call, member []byte, score float64) (_ f
 			return 0, false
 		}
 		e, found := other.Get(member)
-		if found != (m.op == inEach) {
+		if found != (m.op == opInter) {
 			return 0, false
 		}
 		if found {
@@ -340,7 +340,7 @@ func storeMember(c *command.Call, z *store.Collection, member []byte, score floa
 }
 
 func doZInterCard(c *command.Call) {
-	m := sortedMerge{op: inEach}
+	m := sortedMerge{op: opInter}
 	if !m.read(c, 1, mergeCounts) {
 		return
 	}

@@ -149,7 +149,7 @@ func rankMember(c *command.Call, reverse bool) {
 	withScore := len(c.Args) > 3
 	switch {
 	case len(c.Args) > 4:
-		parse.RefuseArity(c)
+		parse.RejectArity(c)
 		return
 	case withScore && !resp.EqualFold(c.Args[3], "withscore"):
 		c.W.Error(command.ErrSyntax)

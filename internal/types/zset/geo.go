@@ -48,7 +48,7 @@ func geoCommands() []*command.Spec {
 var errUnit = resp.Err("unsupported unit provided. please use M, KM, FT, MI")
 
 // parseUnit parses a distance unit and returns its length in meters.
-func parseUnit(word []byte) (metres float64, err *resp.Error) {
+func parseUnit(word []byte) (meters float64, err *resp.Error) {
 	switch parse.Keyword(word) {
 	case "m":
 		return 1, nil
@@ -63,7 +63,7 @@ func parseUnit(word []byte) (metres float64, err *resp.Error) {
 }
 
 // parseCoords parses and validates a longitude and a latitude.
-func parsePlace(args [][]byte) (lon, lat float64, err *resp.Error) {
+func parseCoords(args [][]byte) (lon, lat float64, err *resp.Error) {
 	lon, ok1 := resp.ParseDouble(args[0])
 	lat, ok2 := resp.ParseDouble(args[1])
 	switch {
@@ -77,25 +77,25 @@ func parsePlace(args [][]byte) (lon, lat float64, err *resp.Error) {
 }
 
 func doGeoAdd(c *command.Call) {
-	var a addition
-	places := c.Args[2:]
+	var a addOptions
+	args := c.Args[2:]
 	isOption := func(arg []byte) bool { return parse.Choice(arg, "nx", "xx", "ch") != 0 && a.option(arg) }
-	for len(places) > 0 && isOption(places[0]) {
-		places = places[1:]
+	for len(args) > 0 && isOption(args[0]) {
+		args = args[1:]
 	}
-	if len(places) == 0 || len(places)%3 != 0 || (a.absent && a.present) {
+	if len(args) == 0 || len(args)%3 != 0 || (a.absent && a.present) {
 		c.W.Error(command.ErrSyntax)
 		return
 	}
-	scores := make([]float64, 0, len(places)/3)
-	for i := 0; i < len(places); i += 3 {
-		lon, lat, err := parsePlace(places[i:])
+	scores := make([]float64, 0, len(args)/3)
+	for i := 0; i < len(args); i += 3 {
+		lon, lat, err := parseCoords(args[i:])
 		if c.ReplyIfError(err) {
 			return
 		}
 		scores = append(scores, float64(geohash.Encode(lon, lat)))
 	}
-	a.add(c, scores, places)
+	a.add(c, scores, args)
 }
 
 func doGeoDist(c *command.Call) {
@@ -135,17 +135,17 @@ func writeDistance(w *resp.Writer, d float64) {
 }
 
 func doGeoHash(c *command.Call) {
-	eachPlace(c, c.W.Null, func(lon, lat float64) { c.W.BulkString(geohash.Text(lon, lat)) })
+	writeLocations(c, c.W.Null, func(lon, lat float64) { c.W.BulkString(geohash.Text(lon, lat)) })
 }
 
 func doGeoPos(c *command.Call) {
-	eachPlace(c, c.W.NullArray, func(lon, lat float64) { writePlace(c.W, lon, lat) })
+	writeLocations(c, c.W.NullArray, func(lon, lat float64) { writeCoords(c.W, lon, lat) })
 }
 
 // writeLocations replies with an array that has one element for each member in the request. It
 // calls write with the coordinates of each member that exists, and calls missing for each member
 // that does not.
-func eachPlace(c *command.Call, missing func(), write func(lon, lat float64)) {
+func writeLocations(c *command.Call, missing func(), write func(lon, lat float64)) {
 	z := openSorted(c)
 	if z == nil {
 		return
@@ -160,7 +160,7 @@ func eachPlace(c *command.Call, missing func(), write func(lon, lat float64)) {
 	}
 }
 
-func writePlace(w *resp.Writer, lon, lat float64) {
+func writeCoords(w *resp.Writer, lon, lat float64) {
 	w.Array(2)
 	w.Double(lon)
 	w.Double(lat)

@@ -25,9 +25,9 @@ func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) (err *resp.Er
 	case g.modern, g.member && z.Len() == 0:
 		return nil
 	case g.member:
-		err = g.centreOn(z, args[2])
+		err = g.centerOn(z, args[2])
 	default:
-		err = g.centreAt(args[2:])
+		err = g.centerAt(args[2:])
 	}
 	if err != nil {
 		return err
@@ -36,8 +36,8 @@ func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) (err *resp.Er
 }
 
 // centerOn centers the search on a member of z.
-func (g *geoSearch) centreOn(z *store.Collection, member []byte) *resp.Error {
-	g.centre = centreMember
+func (g *geoSearch) centerOn(z *store.Collection, member []byte) *resp.Error {
+	g.center = centerMember
 	if z.Len() == 0 {
 		return nil // the result will be empty anyway
 	}
@@ -50,9 +50,9 @@ func (g *geoSearch) centreOn(z *store.Collection, member []byte) *resp.Error {
 }
 
 // centerAt centers the search on the longitude and latitude in args.
-func (g *geoSearch) centreAt(args [][]byte) (err *resp.Error) {
-	g.centre = centrePlace
-	g.area.Lon, g.area.Lat, err = parsePlace(args)
+func (g *geoSearch) centerAt(args [][]byte) (err *resp.Error) {
+	g.center = centerCoords
+	g.area.Lon, g.area.Lat, err = parseCoords(args)
 	return err
 }
 
@@ -103,13 +103,13 @@ func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 	}
 	vertices := make([]geohash.Point, n)
 	for i := range vertices {
-		vertices[i].Lon, vertices[i].Lat, err = parsePlace(args[1+2*i:])
+		vertices[i].Lon, vertices[i].Lat, err = parseCoords(args[1+2*i:])
 		if err != nil {
 			return 0, err
 		}
 	}
 	g.area = geohash.Polygon(vertices)
-	g.centre = centrePolygon
+	g.center = centerPolygon
 	g.shaped = true
 	g.unit = 1
 	return 1 + 2*len(vertices), nil
@@ -170,16 +170,16 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 // areaOption is like option, but parses the options that specify the center or the shape of a
 // GEOSEARCH area.
 func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
-	mayBePolygon := g.centre == centrePolygon || (g.centre == 0 && !g.shaped)
+	mayBePolygon := g.center == centerPolygon || (g.center == 0 && !g.shaped)
 	switch word := parse.Keyword(args[0]); {
 	case word == "bypolygon" && len(args) > 2 && mayBePolygon:
 		n, err = g.readPolygon(args[1:])
 		return 1 + n, err
-	case g.centre == centrePolygon:
-	case word == "frommember" && len(args) > 1 && g.centre != centrePlace:
-		return 2, g.centreOn(z, args[1])
-	case word == "fromlonlat" && len(args) > 2 && g.centre != centreMember:
-		return 3, g.centreAt(args[1:])
+	case g.center == centerPolygon:
+	case word == "frommember" && len(args) > 1 && g.center != centerCoords:
+		return 2, g.centerOn(z, args[1])
+	case word == "fromlonlat" && len(args) > 2 && g.center != centerMember:
+		return 3, g.centerAt(args[1:])
 	case word == "byradius" && len(args) > 2 && !g.area.Box:
 		return 3, g.readRadius(args[1:])
 	case word == "bybox" && len(args) > 3 && (g.area.Box || !g.shaped):
@@ -198,7 +198,7 @@ func (g *geoSearch) check(name []byte) *resp.Error {
 			what = "GEOSEARCHSTORE"
 		}
 		return resp.Errf("%s is not compatible with WITHDIST, WITHHASH and WITHCOORD options", what)
-	case g.modern && g.centre == 0:
+	case g.modern && g.center == 0:
 		return resp.Errf("exactly one of FROMMEMBER or FROMLONLAT can be specified for %s",
 			command.Quoted(name))
 	case g.modern && !g.shaped:

@@ -108,6 +108,6 @@ func (end sortedEnd) popCommand() string {
 // multiPopEvent is the Spec.EventOf function of ZMPOP and BZMPOP, whose MIN or MAX argument comes
 // directly after the keys.
 func multiPopEvent(args [][]byte, keys *command.KeyList, _ int) string {
-	end, _ := parseSortedEnd(args[keys.Place(keys.Len()-1)+1])
+	end, _ := parseSortedEnd(args[keys.Position(keys.Len()-1)+1])
 	return end.popCommand()
 }

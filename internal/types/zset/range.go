@@ -28,14 +28,14 @@ type sortedRange struct {
 	unit          rangeUnit
 	reverse       bool // rank and return members starting from the highest score
 	first, last   int64
-	low, high     border
+	low, high     bound
 	offset, limit int64 // the LIMIT option; a negative limit means no limit
 	withScores    bool
 	chooses       bool // options may set unit and reverse, as in ZRANGE
 }
 
 // bound is one end of a range by score or by member.
-type border struct {
+type bound struct {
 	score    float64
 	member   []byte
 	infinite int8 // -1 is below all members, and 1 is above all members
@@ -80,12 +80,12 @@ func (r *sortedRange) parse(request [][]byte, scores bool) (err *resp.Error) {
 	case r.unit == byMember && r.withScores:
 		return errLexScores
 	}
-	return r.borders(request[0], request[1])
+	return r.parseBounds(request[0], request[1])
 }
 
 // parseBounds parses the two bounds of the range. In a reversed range by score or by member, the
 // upper bound comes first.
-func (r *sortedRange) borders(first, last []byte) (err *resp.Error) {
+func (r *sortedRange) parseBounds(first, last []byte) (err *resp.Error) {
 	if r.unit == byRank {
 		r.first, r.last, err = parse.Integers(first, last)
 		return err
@@ -93,17 +93,17 @@ func (r *sortedRange) borders(first, last []byte) (err *resp.Error) {
 	if r.reverse {
 		first, last = last, first
 	}
-	parseBorder := parseScoreBorder
-	fault := errScoreRange
+	parseBound := parseScoreBound
+	errInvalid := errScoreRange
 	if r.unit == byMember {
-		parseBorder = parseMemberBorder
-		fault = errMemberRange
+		parseBound = parseMemberBound
+		errInvalid = errMemberRange
 	}
 	var ok1, ok2 bool
-	r.low, ok1 = parseBorder(first)
-	r.high, ok2 = parseBorder(last)
+	r.low, ok1 = parseBound(first)
+	r.high, ok2 = parseBound(last)
 	if !ok1 || !ok2 {
-		return fault
+		return errInvalid
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (r *sortedRange) borders(first, last []byte) (err *resp.Error) {
 // parseScoreBound parses a score, which may be prefixed with "(" to exclude it. To match Redis, it
 // is more lenient than resp.ParseDouble: it allows leading white space and treats an empty string
 // as 0.
-func parseScoreBorder(arg []byte) (b border, ok bool) {
+func parseScoreBound(arg []byte) (b bound, ok bool) {
 	text := string(command.CString(arg, len(arg)))
 	text, b.open = strings.CutPrefix(text, "(")
 	if text == "" {
@@ -125,22 +125,22 @@ func parseScoreBorder(arg []byte) (b border, ok bool) {
 
 // parseMemberBound parses a lexicographical bound: "-", "+", or a member prefixed with "["
 // (inclusive) or "(" (exclusive).
-func parseMemberBorder(arg []byte) (b border, ok bool) {
+func parseMemberBound(arg []byte) (b bound, ok bool) {
 	switch {
 	case len(arg) == 0:
 		return b, false
 	case string(arg) == "-":
-		return border{infinite: -1}, true
+		return bound{infinite: -1}, true
 	case string(arg) == "+":
-		return border{infinite: 1}, true
+		return bound{infinite: 1}, true
 	}
-	return border{member: arg[1:], open: arg[0] == '('}, arg[0] == '(' || arg[0] == '['
+	return bound{member: arg[1:], open: arg[0] == '('}, arg[0] == '(' || arg[0] == '['
 }
 
 // below returns the number of members that come before the bound. A member that equals the bound is
 // counted if the bound is an inclusive upper bound or an exclusive lower bound, so the results for
 // the two bounds delimit the range.
-func (b border) below(z *store.Collection, unit rangeUnit, upper bool) int {
+func (b bound) below(z *store.Collection, unit rangeUnit, upper bool) int {
 	switch {
 	case b.infinite < 0:
 		return 0
@@ -163,7 +163,7 @@ func (b border) below(z *store.Collection, unit rangeUnit, upper bool) int {
 // in returns the positions [from, to) that the range selects in z, after applying LIMIT.
 func (r *sortedRange) in(z *store.Collection) (from, to int) {
 	if r.unit == byRank {
-		from, to = collection.Places(r.first, r.last, z.Len())
+		from, to = collection.Bounds(r.first, r.last, z.Len())
 		if r.reverse {
 			from, to = z.Len()-to, z.Len()-from
 		}

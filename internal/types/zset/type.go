@@ -21,7 +21,7 @@ func Type() *command.Type {
 				{Name: "geo", Title: "Geospatial", Category: "geo"},
 			},
 			Commands: slices.Concat(sortedAdditions(), sortedMembers(), sortedRanges(), sortedPops(),
-				sortedCombinations(), waitingSortedCommands(), geoCommands()),
+				sortedCombinations(), blockingCommands(), geoCommands()),
 		},
 		Encoding:          encoding,
 		Format:            rdb.Sorted,

@@ -9,7 +9,7 @@ import (
 // This file defines the blocking sorted set commands. Their Do functions never block; see
 // command.Wait for how the waiting works.
 
-func waitingSortedCommands() []*command.Spec {
+func blockingCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
 	return []*command.Spec{
 		{

@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
-func TestReadFrame_FindsTheBordersHoweverTheBytesArrive(t *testing.T) {
+func TestReadFrame_FindsTheBoundariesHoweverTheBytesArrive(t *testing.T) {
 	const stream = "\x00\x00\x00\x03one" + "\x00\x00\x00\x00" + "\x00\x00\x00\x05three"
 	for _, c := range []struct {
 		network io.Reader
@@ -39,7 +39,7 @@ func TestReadFrame_FindsTheBordersHoweverTheBytesArrive(t *testing.T) {
 	}
 }
 
-func TestReadFrame_ReportsAFrameThatIsCutOff(t *testing.T) {
+func TestReadFrame_ReportsATruncatedFrame(t *testing.T) {
 	const frame = "\x00\x00\x00\x03one"
 	for length := 1; length < len(frame); length++ {
 		if _, err := ReadFrame(strings.NewReader(frame[:length])); !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -49,7 +49,7 @@ func TestReadFrame_ReportsAFrameThatIsCutOff(t *testing.T) {
 	}
 }
 
-func TestReadFrame_ChecksTheLengthBeforeItReadsOn(t *testing.T) {
+func TestReadFrame_ChecksTheLengthBeforeReadingThePayload(t *testing.T) {
 	if _, err := ReadFrame(strings.NewReader("\x00\x01\x00\x01")); !errors.Is(err, ErrTooLarge) {
 		t.Fatalf("for a length of MaxFrameBytes+1, ReadFrame returned %v; want ErrTooLarge.\n"+
 			"Compare the length with the limit before you allocate or read the payload.", err)
@@ -83,7 +83,7 @@ func TestReadFrame_AllocatesNothingForAHugeLength(t *testing.T) {
 	}
 }
 
-func TestReadFrame_PassesOnAnErrorOfTheNetwork(t *testing.T) {
+func TestReadFrame_ReturnsNetworkErrors(t *testing.T) {
 	broken := errors.New("the network is broken")
 	for _, start := range []string{"", "\x00\x00", "\x00\x00\x00\x03o"} {
 		_, err := ReadFrame(io.MultiReader(strings.NewReader(start), iotest.ErrReader(broken)))

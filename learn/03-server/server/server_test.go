@@ -67,7 +67,7 @@ func expect(t *testing.T, conn net.Conn, want protocol.Status, advice string) {
 	}
 }
 
-func TestServeConn_AnswersEachRequestInOrder(t *testing.T) {
+func TestServeConn_RepliesToEachRequestInOrder(t *testing.T) {
 	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
 		send(conn, get)
 		expect(t, conn, protocol.NotFound, "Read a frame, decode it, call store.Do, and write the reply as a frame.")
@@ -122,7 +122,7 @@ func TestServeConn_DropsAClientThatDoesNotRead(t *testing.T) {
 	})
 }
 
-func TestServeConn_ReportsARequestThatIsCutOff(t *testing.T) {
+func TestServeConn_ReportsATruncatedRequest(t *testing.T) {
 	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
 		conn.Write([]byte{0, 0})
 		conn.Close()

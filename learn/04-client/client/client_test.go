@@ -109,7 +109,7 @@ func TestClient_KnowsWhenNothingWasSent(t *testing.T) {
 	}
 }
 
-func TestClient_NeverTakesALateReplyForTheNextOne(t *testing.T) {
+func TestClient_NeverMistakesALateReplyForTheNextOne(t *testing.T) {
 	e, c := start(t)
 	c.timeout = 10 * time.Millisecond
 	reply := do(t, c, put("slow"))
@@ -132,7 +132,7 @@ func TestClient_LimitsTheTimeForADial(t *testing.T) {
 	}
 }
 
-func TestClient_NeverRepeatsARequestWhoseReplyIsLost(t *testing.T) {
+func TestClient_NeverRetriesARequestWhoseReplyIsLost(t *testing.T) {
 	_, c := start(t)
 	c.Close()
 	// The next request goes to a server that reads it and then dies. If the client retried, it

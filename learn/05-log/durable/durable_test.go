@@ -38,7 +38,7 @@ func mustWrite(t *testing.T, s *Store, request protocol.Request) {
 	}
 }
 
-func TestStore_KeepsEachAcknowledgedWriteInAPowerCut(t *testing.T) {
+func TestStore_AcknowledgedWritesSurviveAPowerFailure(t *testing.T) {
 	disk := vfs.NewMem()
 	s := open(t, disk)
 	for _, c := range []struct {
@@ -65,7 +65,7 @@ func TestStore_KeepsEachAcknowledgedWriteInAPowerCut(t *testing.T) {
 	}
 }
 
-func TestStore_RefusesAWriteThatTheLogDoesNotTake(t *testing.T) {
+func TestStore_ReturnsRefusedIfTheAppendFails(t *testing.T) {
 	s := open(t, vfs.NewMem())
 	s.log.Close() // A closed log rejects records, just as a full one does.
 	if reply := s.Do(put("sky", "red")); reply.Status != protocol.Refused || len(s.table.Copy()) > 0 {
@@ -74,7 +74,7 @@ func TestStore_RefusesAWriteThatTheLogDoesNotTake(t *testing.T) {
 	}
 }
 
-func TestStore_ShowsNoWriteWhoseSyncHasFailed(t *testing.T) {
+func TestStore_HidesAWriteWhoseSyncFailed(t *testing.T) {
 	var opened atomic.Pointer[Store]
 	var lastGood atomic.Uint64 // syncs fail once the log grows past this position
 	s := open(t, vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
@@ -94,7 +94,7 @@ func TestStore_ShowsNoWriteWhoseSyncHasFailed(t *testing.T) {
 	}
 }
 
-func TestStore_ShowsNoWriteWhileItsSyncIsRunning(t *testing.T) {
+func TestStore_HidesAWriteUntilItIsSynced(t *testing.T) {
 	var opened atomic.Pointer[Store]
 	var start atomic.Uint64 // the log's position before the write
 	var synced, visibleEarly atomic.Bool
@@ -121,7 +121,7 @@ func TestStore_ReturnsTheReplyOfTheTable(t *testing.T) {
 	}
 }
 
-func TestOpen_RefusesALogWhoseBeginningIsMissing(t *testing.T) {
+func TestOpen_RejectsALogWhoseBeginningIsMissing(t *testing.T) {
 	disk := vfs.NewMem()
 	s := open(t, disk)
 	if _, err := Open(disk, "data", table.New(), 0); !errors.Is(err, vfs.ErrLocked) {

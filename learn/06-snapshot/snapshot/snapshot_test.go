@@ -45,7 +45,7 @@ func diskWith(t *testing.T, content string) *vfs.Mem {
 	return disk
 }
 
-func TestReplaceFile_LeavesTheOldOrTheNewFileInAPowerCut(t *testing.T) {
+func TestReplaceFile_PowerFailureLeavesTheOldOrTheNewFile(t *testing.T) {
 	disk := diskWith(t, "old")
 	var problem string
 	cutPower := func(when string) {
@@ -152,7 +152,7 @@ func TestReplaceFile_AlwaysClosesItsFile(t *testing.T) {
 	}
 }
 
-func TestStore_TruncatesItsLogAndLosesNothingInAPowerCut(t *testing.T) {
+func TestStore_TruncatesItsLogAndSurvivesAPowerFailure(t *testing.T) {
 	type crash struct {
 		disk         *vfs.Mem
 		acknowledged int
@@ -206,7 +206,7 @@ func TestStore_TruncatesItsLogAndLosesNothingInAPowerCut(t *testing.T) {
 	}
 }
 
-func TestOpen_RefusesADamagedSnapshot(t *testing.T) {
+func TestOpen_RejectsACorruptSnapshot(t *testing.T) {
 	content, err := encode(map[string]string{"sky": "blue"}, 7)
 	if err != nil {
 		t.Fatal(err)
@@ -214,9 +214,9 @@ func TestOpen_RefusesADamagedSnapshot(t *testing.T) {
 	for i := range content {
 		flipped := []byte(string(content))
 		flipped[i] ^= 1
-		for _, damaged := range [][]byte{flipped, content[:i]} {
-			if _, err := Open(diskWith(t, string(damaged)), ".", 1); err == nil {
-				t.Fatalf("Open accepted the corrupt snapshot %q; want an error", damaged)
+		for _, corrupt := range [][]byte{flipped, content[:i]} {
+			if _, err := Open(diskWith(t, string(corrupt)), ".", 1); err == nil {
+				t.Fatalf("Open accepted the corrupt snapshot %q; want an error", corrupt)
 			}
 		}
 	}

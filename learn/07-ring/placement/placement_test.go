@@ -82,7 +82,7 @@ func TestNodes_MovesAboutAFifthToAFifthNode(t *testing.T) {
 	}
 }
 
-func TestNew_RefusesMoreReplicasThanNodes(t *testing.T) {
+func TestNew_RejectsMoreReplicasThanNodes(t *testing.T) {
 	if _, err := New([]string{"A", "B", "A"}, 8, 3); err == nil {
 		t.Fatal("New placed three replicas on two nodes; want an error")
 	}

@@ -57,7 +57,7 @@ func TestRouter_SendsEachKeyToItsNode(t *testing.T) {
 
 // In these tests, the nodes that store the key "sky" are numbered 0, 1 and 2. The clock is
 // simulated.
-func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
+func TestRouter_RetriesOnlyWhenItIsSafe(t *testing.T) {
 	const ok, notFound, refused, unknown = protocol.OK, protocol.NotFound, protocol.Refused, protocol.Unknown
 	for _, c := range []struct {
 		op      protocol.Op
@@ -105,7 +105,7 @@ func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
 	}
 }
 
-func TestRouter_GoesOnFromTheLastNodeToTheFirst(t *testing.T) {
+func TestRouter_WrapsAroundAfterTheLastNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leader string
 		r := newRouter(t, 3, func(node string) protocol.Status {

@@ -41,7 +41,7 @@ func TestNode_HasOnlyItsOwnPartitionsAndItsOwnDirectory(t *testing.T) {
 	}
 }
 
-func TestNewLayout_RefusesNodesThatNeedTheSamePort(t *testing.T) {
+func TestNewLayout_RejectsNodesThatNeedTheSamePort(t *testing.T) {
 	_, err := NewLayout([]string{"127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7301"})
 	if err == nil || !strings.Contains(err.Error(), "next port") {
 		t.Errorf("NewLayout with two nodes on adjacent ports returned %v; want a port conflict error", err)

@@ -20,14 +20,14 @@ func TestMain(m *testing.M) { hang.Main(m) }
 // testReplica is a replica with a simulated disk and a network connection that the test can cut.
 type testReplica struct {
 	*replica
-	id     ring.NodeID
-	group  *sync.Map // maps each node ID to its *testReplica
-	cutOff atomic.Bool
+	id       ring.NodeID
+	group    *sync.Map // maps each node ID to its *testReplica
+	isolated atomic.Bool
 }
 
 func (r *testReplica) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	other, ok := r.group.Load(to)
-	if ok && !r.cutOff.Load() && !other.(*testReplica).cutOff.Load() {
+	if ok && !r.isolated.Load() && !other.(*testReplica).isolated.Load() {
 		other.(*testReplica).member.Receive(r.id, slices.Concat(parts...))
 	}
 	return ok
@@ -108,7 +108,7 @@ func TestReplica_WritesAtTheLeaderAndReadsAnywhere(t *testing.T) {
 func TestReplica_DoesNotGuessTheOutcomeOfAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := leaderOf(startGroup(t))
-		old.cutOff.Store(true)
+		old.isolated.Store(true)
 		if got := old.Do(put("red")); got.Status != protocol.Unknown {
 			t.Fatalf("a Put on an isolated leader returned: %v.\n"+
 				"After raftgroup.ErrUnknown, the entry may still be committed, so return Unknown.", got)
@@ -116,11 +116,11 @@ func TestReplica_DoesNotGuessTheOutcomeOfAWrite(t *testing.T) {
 	})
 }
 
-func TestReplica_NeverReturnsAnOldValue(t *testing.T) {
+func TestReplica_NeverReturnsAStaleValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := startGroup(t)
 		old := leaderOf(all)
-		old.cutOff.Store(true)
+		old.isolated.Store(true)
 		if got := leaderOf(all).Do(put("grey")); got.Status != protocol.OK {
 			t.Fatalf("a Put on the new leader returned: %v; want OK", got)
 		}
@@ -128,7 +128,7 @@ func TestReplica_NeverReturnsAnOldValue(t *testing.T) {
 			t.Fatalf("the value is now \"grey\", but an isolated replica returned: %v.\n"+
 				"Read the table only through r.member.Read. If that fails, return Refused.", got)
 		}
-		old.cutOff.Store(false)
+		old.isolated.Store(false)
 		leaderOf(all)
 		if got := old.Do(get); got.Value != "grey" {
 			t.Fatalf(`after the replica reconnected, a Get returned: %v; want "grey"`, got)
@@ -139,7 +139,7 @@ func TestReplica_NeverReturnsAnOldValue(t *testing.T) {
 func TestReplica_DoesNotTrustItsOwnLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := leaderOf(startGroup(t))
-		old.cutOff.Store(true)
+		old.isolated.Store(true)
 		if got := old.Do(get); got.Status != protocol.Refused {
 			t.Fatalf("a leader that was just isolated returned: %v; want Refused.\n"+
 				"It cannot know whether it still leads the group, so it must use r.member.Read too.", got)
@@ -152,12 +152,12 @@ func TestReplica_CatchesUpBeforeItReads(t *testing.T) {
 		all := startGroup(t)
 		leader := leaderOf(all)
 		follower := all[(slices.Index(all, leader)+1)%len(all)]
-		follower.cutOff.Store(true)
+		follower.isolated.Store(true)
 		if got := leader.Do(put("grey")); got.Status != protocol.OK {
 			t.Fatalf("a Put on the leader returned: %v; want OK", got)
 		}
 		synctest.Wait()
-		follower.cutOff.Store(false)
+		follower.isolated.Store(false)
 		if got := follower.Do(get); got.Value == "blue" {
 			t.Fatalf("the value is now \"grey\", but a follower that missed the write returned: %v.\n"+
 				"Read the table inside the function that you pass to r.member.Read, not before.", got)

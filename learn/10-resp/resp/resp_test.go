@@ -74,7 +74,7 @@ func TestReadCommand_FindsEachCommandHoweverTheBytesArrive(t *testing.T) {
 	}
 }
 
-func TestReadCommand_ReportsACommandThatIsCutOff(t *testing.T) {
+func TestReadCommand_ReportsATruncatedCommand(t *testing.T) {
 	whole := command("GET", "sky")
 	for length := 1; length < len(whole); length++ {
 		if _, err := read(strings.NewReader(whole[:length])); !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -84,7 +84,7 @@ func TestReadCommand_ReportsACommandThatIsCutOff(t *testing.T) {
 	}
 }
 
-func TestReadCommand_RefusesInvalidBytes(t *testing.T) {
+func TestReadCommand_RejectsInvalidInput(t *testing.T) {
 	for _, c := range []struct{ input, rule string }{
 		{"$1\r\n$1\r\na\r\n", "A command starts with *."},
 		{"\r\n", "A command starts with *."},
@@ -130,7 +130,7 @@ func TestEncode_WritesEachKindOfReply(t *testing.T) {
 	}
 }
 
-func TestServeConn_AnswersAPipelineBeforeTheNextCommandIsComplete(t *testing.T) {
+func TestServeConn_FlushesRepliesBeforeTheNextCommandIsComplete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()
 		defer client.Close()

@@ -43,7 +43,7 @@ type watchedClient struct {
 	before  string // the key's value when the request began
 	seq     int    // sequence number of its attempts, or 0 before the first
 	replied bool   // whether any OK has arrived since it began
-	floor   int    // the sequence number of the previous Append
+	prevSeq int    // the sequence number of the previous Append
 }
 
 func (w *watchedClient) enqueue(r ClientRequest) {
@@ -102,8 +102,8 @@ func (w *watchedClient) checkSend(op shards.Op) {
 	case w.seq != 0 && op.Seq != w.seq:
 		world.Fail(RuleRetry, "The client sent \"%v\", but an earlier attempt had the sequence number %d. If that "+
 			"attempt was executed, or is still on its way, the text is appended twice.", op, w.seq)
-	case op.Seq <= w.floor:
-		world.Fail(RuleRetry, "The client sent \"%v\", but a new Append needs a sequence number above %d.", op, w.floor)
+	case op.Seq <= w.prevSeq:
+		world.Fail(RuleRetry, "The client sent \"%v\", but a new Append needs a sequence number above %d.", op, w.prevSeq)
 	default:
 		w.seq = op.Seq
 	}
@@ -147,7 +147,7 @@ func (w *watchedClient) collect() {
 	case value != e.value:
 		j.world.Fail(RuleLinearizable, "%s's request \"%v\" returned %q instead of %q.", name, r, value, e.value)
 	}
-	w.floor = max(w.floor, w.seq)
+	w.prevSeq = max(w.prevSeq, w.seq)
 	w.queue = w.queue[1:]
 	if len(w.queue) > 0 {
 		w.begin()

@@ -14,7 +14,7 @@ import (
 
 // The rules for the earlier steps leave some choices open. The graders for steps 16 and 17 must
 // accept each of those choices too.
-func TestGrade_AcceptsOtherChoicesOfEarlierStepsInLaterSteps(t *testing.T) {
+func TestGrade_LaterStepsAcceptAllCorrectVariants(t *testing.T) {
 	for _, is := range []variant{
 		"asks for votes again", "has only three different timeouts", "resets its timer on any message " +
 			"from its leader",
@@ -32,7 +32,7 @@ func TestGrade_AcceptsOtherChoicesOfEarlierStepsInLaterSteps(t *testing.T) {
 // This test combines the parts of both correct solutions in every way. A failure indicates either a
 // bug in the framework or a false positive in the grader, which a student would eventually run
 // into.
-func TestSearch_AcceptsEveryMixtureOfCorrectSolutions(t *testing.T) {
+func TestSearch_AcceptsEveryCombinationOfCorrectSolutions(t *testing.T) {
 	second := variant("correct").parts(17)
 	first := store.Parts()
 	first.Snapshots = reference16.New

@@ -109,10 +109,10 @@ var mistakes = []struct {
 	{13, 3, "counts a confirmation twice", grader.RuleReadQuorum},
 	{13, 3, "counts a confirmation from an older term", grader.RuleReadQuorum},
 	{13, 3, "replies to an old Confirm", grader.RuleOlderTerm},
-	{13, 3, "waits for all confirmations", grader.RuleReadAnswer},
+	{13, 3, "waits for all confirmations", grader.RuleServeRead},
 	{13, 4, "reads before its first commit", grader.RuleReadOwnTerm},
-	{13, 5, "waits for a client's write", grader.RuleReadAnswer},
-	{13, 6, "sends Confirm only once", grader.RuleReadAnswer},
+	{13, 5, "waits for a client's write", grader.RuleServeRead},
+	{13, 6, "sends Confirm only once", grader.RuleServeRead},
 	{13, 7, "executes every attempt", grader.RuleOnce},
 	{13, 7, "recognizes only the last write", grader.RuleOnce},
 	{13, 8, "has one session for all clients", grader.RuleSameReply},
@@ -218,7 +218,7 @@ func TestGrade_NamesTheRuleThatAWrongSolutionBreaks(t *testing.T) {
 	}
 }
 
-func TestGrade_NamesTheEventThatRestartedATimer(t *testing.T) {
+func TestGrade_NamesTheEventThatResetATimer(t *testing.T) {
 	for is, want := range map[variant]string{
 		"resets its timer when it denies a vote": "when it refused a vote",
 		"resets its timer on any newer term":     "when it adopted a newer term",
@@ -230,7 +230,7 @@ func TestGrade_NamesTheEventThatRestartedATimer(t *testing.T) {
 	}
 }
 
-func TestMistakes_CoverEveryRuleOfThePages(t *testing.T) {
+func TestMistakes_CoverEveryDocumentedRule(t *testing.T) {
 	covered := map[string]bool{}
 	for _, m := range mistakes {
 		covered[fmt.Sprint(m.step, "/", m.number)] = true

@@ -197,13 +197,13 @@ func (e *election) Step(m raft.Message) {
 		}
 	}
 	current := m.Term == e.Term
-	refused := current && m.Kind == raft.VoteReply && !m.OK
+	rejected := current && m.Kind == raft.VoteReply && !m.OK
 	switch {
-	case refused && e.Role == raft.Leader && e.is == "steps down on a late rejection":
+	case rejected && e.Role == raft.Leader && e.is == "steps down on a late rejection":
 		e.Role = raft.Follower
 		e.Leader = 0
 		e.reset()
-	case refused && e.Role == raft.Candidate && e.is == "campaigns again after a rejection":
+	case rejected && e.Role == raft.Candidate && e.is == "campaigns again after a rejection":
 		e.campaign()
 	case m.Kind == raft.VoteRequest:
 		free := e.Vote == 0 || e.is == "votes twice"
@@ -473,19 +473,19 @@ type reads struct {
 	is         variant
 	usesQuorum bool
 	propose    func(raft.Command)
-	answers    map[int][]int // the followers that have confirmed each read
+	confirmed  map[int][]int // the followers that have confirmed each read
 	ticks      int
 }
 
 func (r *reads) Lead() {
-	r.answers = map[int][]int{}
+	r.confirmed = map[int][]int{}
 	if r.is != "waits for a client's write" && r.is != "waits for a write to commit an inherited configuration" {
 		r.propose(raft.Command{})
 	}
 }
 
 func (r *reads) Start(id int) {
-	r.answers[id] = nil
+	r.confirmed[id] = nil
 	broadcast(r.Core, raft.Message{Kind: raft.Confirm, Round: id})
 }
 
@@ -495,7 +495,7 @@ func (r *reads) Tick() {
 		return
 	}
 	var ids []int
-	for id := range r.answers {
+	for id := range r.confirmed {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
@@ -512,10 +512,10 @@ func (r *reads) Step(m raft.Message) {
 	if !current || m.Kind != raft.ConfirmReply {
 		return
 	}
-	for id, followers := range r.answers {
+	for id, followers := range r.confirmed {
 		isNew := !slices.Contains(followers, m.From) || r.is == "counts a confirmation twice"
 		if isNew && (id == m.Round || r.is == "accepts an earlier round") {
-			r.answers[id] = append(followers, m.From)
+			r.confirmed[id] = append(followers, m.From)
 		}
 	}
 }
@@ -524,7 +524,7 @@ func (r *reads) Ready() (ids []int) {
 	if r.Log[r.Commit].Term != r.Term && r.is != "reads before its first commit" {
 		return nil
 	}
-	for id, followers := range r.answers {
+	for id, followers := range r.confirmed {
 		if r.is == "waits for all confirmations" && len(followers) < r.Nodes-1 {
 			continue
 		}
@@ -534,7 +534,7 @@ func (r *reads) Ready() (ids []int) {
 		}
 		if isConfirmed || r.is == "reads without a quorum" {
 			ids = append(ids, id)
-			delete(r.answers, id)
+			delete(r.confirmed, id)
 		}
 	}
 	return ids

@@ -68,7 +68,7 @@ func choose(names []string) (chosen []*mutants.Mutant, err error) {
 	for _, name := range names {
 		at := slices.IndexFunc(all, func(m *mutants.Mutant) bool { return m.Name == name })
 		if at < 0 {
-			return nil, fmt.Errorf("unknown mutant: %s/%s.patch does not exist", mutants.Folder, name)
+			return nil, fmt.Errorf("unknown mutant: %s/%s.patch does not exist", mutants.Dir, name)
 		}
 		chosen = append(chosen, all[at])
 	}

@@ -44,7 +44,7 @@ func TestTwo_IsBroken(t *testing.T) { t.Error("always") }
 		{"TestTwo_IsBroken", "3", "does not pass without the patch"},
 		{"TestTwo_IsMissing", "3", "does not pass without the patch"},
 	} {
-		write(mutants.Folder+"/two.patch", "Two is wrong.\n\nTest: go test -run "+c.test+" ./sum\n\n"+
+		write(mutants.Dir+"/two.patch", "Two is wrong.\n\nTest: go test -run "+c.test+" ./sum\n\n"+
 			"+++ b/sum/sum.go\n@@ -2,1 +2,1 @@\n-const two = 2\n+const two = "+c.value+"\n")
 		chosen, err := choose([]string{"two"})
 		if err != nil {
@@ -72,7 +72,7 @@ func TestTable_MovesOneMutantAndKeepsTheOthers(t *testing.T) {
 	}
 }
 
-func TestTable_HasEachMutantWithValidFlagsOfTheSimulator(t *testing.T) {
+func TestTable_ListsEveryMutantWithValidSimulatorFlags(t *testing.T) {
 	t.Chdir(root)
 	all, err := choose(nil)
 	if err != nil {

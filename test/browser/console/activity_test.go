@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
-func TestConsole_HeadlineSaysThatWritesAreRefused(t *testing.T) {
+func TestConsole_HeadlineReportsRejectedWrites(t *testing.T) {
 	n := node(t)
 	c := resptest.Dial(t, n.Addr())
 	p := browser.Open(t, page(n, ""))
@@ -25,11 +25,11 @@ func TestConsole_HeadlineSaysThatWritesAreRefused(t *testing.T) {
 
 // clipped is a JavaScript expression that returns the text of the tables, headings and numbers that
 // are too wide for their containers.
-const cutOff = `[...document.querySelectorAll('main:not([hidden]) :is(.wide, th, td.number)')]
+const clipped = `[...document.querySelectorAll('main:not([hidden]) :is(.wide, th, td.number)')]
 	.filter(e => e.scrollWidth > e.clientWidth + 1 || e.getBoundingClientRect().right > innerWidth)
 	.map(e => e.textContent.slice(0, 80)).join(' | ')`
 
-func TestConsole_NoPageCutsOffATable(t *testing.T) {
+func TestConsole_NoPageClipsATable(t *testing.T) {
 	cfg := vegadb.DefaultConfig()
 	cfg.Partitions = 2
 	cfg.Console = config.ConsoleWrite
@@ -52,7 +52,7 @@ func TestConsole_NoPageCutsOffATable(t *testing.T) {
 		p.Wait(fmt.Sprintf(`document.querySelector('#%s:not([hidden]) :is(td:not(.none), .terminal)')`, name))
 		for _, width := range []int64{1920, 1366, 1280} {
 			p.Resize(width, 800)
-			if cut := browser.Value[string](p, cutOff); cut != "" {
+			if cut := browser.Value[string](p, clipped); cut != "" {
 				t.Errorf("at a width of %d pixels, page %s clips: %s", width, name, cut)
 			}
 		}

@@ -65,7 +65,7 @@ func put(t *testing.T, db *client.Client, keys ...string) {
 func page(n *vegadb.Node, name string) string { return "http://" + n.AdminAddr() + "/#/" + name }
 
 // buttonTexts is a JavaScript expression that returns the labels of all visible buttons.
-const texts = `[...document.querySelectorAll('main:not([hidden]) button')].map(b => b.textContent).join('|')`
+const buttonTexts = `[...document.querySelectorAll('main:not([hidden]) button')].map(b => b.textContent).join('|')`
 
 func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
 	n := node(t)
@@ -91,7 +91,7 @@ func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
 	}
 }
 
-func TestConsole_DrainThatItsButtonStartsEnds(t *testing.T) {
+func TestConsole_DrainButtonDrainsANode(t *testing.T) {
 	cfg := vegadb.DefaultConfig()
 	cfg.Partitions = 8
 	cfg.Console = config.ConsoleWrite
@@ -175,7 +175,7 @@ func TestConsole_CommandsAreExecuted(t *testing.T) {
 	p.Wait(`document.querySelector('.output li:last-child pre').textContent.startsWith('CONFIG GET parameter')`)
 }
 
-func TestConsole_UserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {
+func TestConsole_ReadOnlyUserSeesNoWriteButtons(t *testing.T) {
 	hash, err := auth.HashIterations("secret", 10_000)
 	if err != nil {
 		t.Fatal(err)
@@ -194,20 +194,20 @@ func TestConsole_UserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {
 	for user, writes := range map[string]bool{"rea": false, "ann": true} {
 		p := browser.Open(t, strings.Replace(page(c.Nodes()[0], "cluster"), "http://", "http://"+user+":secret@", 1))
 		p.Wait(`document.querySelectorAll('#cluster .strip').length === 2`)
-		if seen := browser.Value[string](p, texts); strings.Contains(seen, "Drain") != writes || strings.Contains(seen, "Back up") != writes {
+		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Drain") != writes || strings.Contains(seen, "Back up") != writes {
 			t.Errorf("user %s sees the buttons %s, want Drain and Back up visible: %v", user, seen, writes)
 		}
 		p.Press("3") // shortcut for the Keys page
 		p.Wait(`document.querySelector('.list .link')`)
 		p.Click(".list .link")
 		p.Wait(`document.querySelector('.value textarea')?.value === 'value of k'`)
-		if seen := browser.Value[string](p, texts); strings.Contains(seen, "Delete") != writes || strings.Contains(seen, "Save") != writes {
+		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Delete") != writes || strings.Contains(seen, "Save") != writes {
 			t.Errorf("user %s sees the buttons %s, want Delete and Save visible: %v", user, seen, writes)
 		}
 	}
 }
 
-func TestConsole_AnotherPageBeginsAtItsTop(t *testing.T) {
+func TestConsole_SwitchingPagesScrollsToTheTop(t *testing.T) {
 	p := browser.Open(t, page(node(t), "commands"))
 	p.Wait(`document.activeElement?.getAttribute('aria-label') === 'Command'`)
 	browser.Value[any](p, `document.body.style.minHeight = '5000px', scrollTo(0, 1000), scrollY`)
@@ -216,7 +216,7 @@ func TestConsole_AnotherPageBeginsAtItsTop(t *testing.T) {
 	p.Wait(`!document.getElementById('overview').hidden && scrollY === 0`)
 }
 
-func TestConsole_FirstPageFailsWhileTheArchiveCannotBeUsed(t *testing.T) {
+func TestConsole_OverviewReportsAnUnusableArchive(t *testing.T) {
 	n := node(t, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	db := connect(t, n.Addr(), client.Options{})
 	mount := filepath.Join(t.TempDir(), "mount")

@@ -20,7 +20,7 @@ func press(p *browser.Page, inside, text string) {
 	p.Wait(fmt.Sprintf(`(b => b && (b.click(), true))(%s)`, button))
 }
 
-func TestConsole_ValuesHavePagesOrdersGroupsAndEditors(t *testing.T) {
+func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 	n := node(t)
 	run(t, n, `for i = 1, 250 do
 			redis.call('ZADD', 'board', i, 'p' .. i)
@@ -118,7 +118,7 @@ func TestConsole_MemoryScanDrawsATreemapOfTheReadableKeys(t *testing.T) {
 	p.Wait(`document.querySelector('.value h2')?.textContent === 'big'`)
 }
 
-func TestConsole_LongKeyPushesNoColumnOutOfView(t *testing.T) {
+func TestConsole_LongKeyDoesNotPushColumnsOutOfView(t *testing.T) {
 	n := node(t)
 	run(t, n, `redis.call('SET', 'session:' .. string.rep('0123456789', 30), 'v', 'EX', 1000)
 		redis.call('JSON.SET', 'document', '$', '1')
@@ -147,7 +147,7 @@ func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
 		t.Fatalf("ACL SETUSER failed: %s", reply)
 	}
 	p := browser.Open(t, "about:blank")
-	p.ExpectRefusals()
+	p.ExpectForbidden()
 	p.Go(page(n, "keys/0/user"))
 	p.Wait(elements + `.join() === 'name Ann'`)
 }

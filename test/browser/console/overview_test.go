@@ -54,7 +54,7 @@ func TestMain(m *testing.M) {
 	_, _ = os.Stdin.Read(make([]byte, 1)) // blocks until the parent process exits
 }
 
-func TestConsole_FirstPageShowsErrorsOfAllNodesAndAKilledNodeWithinFiveSeconds(t *testing.T) {
+func TestConsole_OverviewShowsClusterErrorsAndAKilledNodeWithinFiveSeconds(t *testing.T) {
 	dir := t.TempDir()
 	first := vegadbtest.Start(t, func(c *vegadb.Config) { *c = member(dir, "first", "") })
 	vegadbtest.Start(t, func(c *vegadb.Config) { *c = member(dir, "second", first.PeerAddr()) })

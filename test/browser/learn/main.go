@@ -108,10 +108,10 @@ func play[T any](ctx context.Context, url string, height int64, capture chromedp
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(1180, height)); err != nil {
 		return none, err
 	}
-	calm := emulation.SetEmulatedMediaParams{
+	reducedMotion := emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}},
 	}
-	if _, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, calm); err != nil {
+	if _, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, reducedMotion); err != nil {
 		return none, err
 	}
 	if err := chromedp.Do(ctx, chromedp.Navigate(url), chromedp.Click(chromedp.CSS("[data-guess]"))); err != nil {
@@ -131,14 +131,14 @@ var hidden = regexp.MustCompile(
 // standalone turns a diagram into a self-contained SVG file by adding a namespace, a background,
 // and the diagram rules from the page's style sheet.
 func standalone(svg, style string) []byte {
-	colours, _, _ := strings.Cut(style[strings.Index(style, ":root"):], "}")
+	colors, _, _ := strings.Cut(style[strings.Index(style, ":root"):], "}")
 	_, rules, _ := strings.Cut(style, "/* The diagram. */")
 	rules, _, _ = strings.Cut(rules, "@media")
 	rules = strings.ReplaceAll(rules, "#diagram", "svg")
 	svg = hidden.ReplaceAllString(svg, "")
 	at := strings.Index(svg, ">") + 1
 	head := strings.Replace(svg[:at], "<svg ", `<svg xmlns="http://www.w3.org/2000/svg" `, 1)
-	return []byte(head + "<style>" + colours + "}" + rules +
+	return []byte(head + "<style>" + colors + "}" + rules +
 		"</style><rect width=\"100%\" height=\"100%\" fill=\"var(--paper)\"></rect>" + svg[at:] + "\n")
 }
 

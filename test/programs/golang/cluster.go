@@ -10,7 +10,7 @@ import (
 
 // retry runs a command until it succeeds, for up to 40 seconds. A real application has to do the
 // same, because cluster clients give up before a new leader is elected.
-func repeat(command func() error) {
+func retry(command func() error) {
 	for end := time.Now().Add(40 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		if err := command(); err == nil || time.Now().After(end) {
 			check(err)
@@ -24,10 +24,10 @@ func fiftyKeys(set func(key string) error, get func(key string) (string, error))
 	var got, want [50]string
 	for i := range want {
 		want[i] = strconv.Itoa(i)
-		repeat(func() error { return set(want[i]) })
+		retry(func() error { return set(want[i]) })
 	}
 	for i, key := range want {
-		repeat(func() (err error) {
+		retry(func() (err error) {
 			got[i], err = get(key)
 			return err
 		})
@@ -43,7 +43,7 @@ func goRedisCluster(addr string) {
 		func(key string) error { return c.Set(ctx, key, key, 0).Err() },
 		func(key string) (string, error) { return c.Get(ctx, key).Result() })
 	var replies []redis.Cmder
-	repeat(func() (err error) {
+	retry(func() (err error) {
 		replies, err = c.Pipelined(ctx, func(p redis.Pipeliner) error {
 			for i := range 50 {
 				p.Get(ctx, strconv.Itoa(i))
@@ -53,7 +53,7 @@ func goRedisCluster(addr string) {
 		return err
 	})
 	equal("pipeline", replies[49].(*redis.StringCmd).Val(), "49")
-	repeat(func() error {
+	retry(func() error {
 		return c.ForEachMaster(ctx,
 			func(ctx context.Context, leader *redis.Client) error { return leader.Ping(ctx).Err() })
 	})

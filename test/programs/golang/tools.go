@@ -138,7 +138,7 @@ func redisExporter(addr string) {
 	// Retry, because INFO counts the keys in this node's replica, and a follower applies a write
 	// slightly later than the leader.
 	var metrics string
-	repeat(func() error {
+	retry(func() error {
 		metrics = page(http.DefaultClient, server.URL+"/metrics")
 		if !strings.Contains(metrics, `redis_db_keys{db="db0"} 2`) {
 			return errors.New("the metrics do not report 2 keys")

@@ -28,7 +28,7 @@ func (m *Manager) writeInMemory(
 	budget := m.Partitions.Memory.Budget()
 	// Room still counts closed files as used until the next garbage collection, so use Headroom as
 	// a lower bound.
-	share := max(budget.Room(), budget.Headroom()) / (maxBackupsInMemory + 1)
+	share := max(budget.Available(), budget.Headroom()) / (maxBackupsInMemory + 1)
 	file := &memoryFile{budget: budget, limit: min(backupMemory, share)}
 	info, err := snapshot.Encode(ctx, file, meta, entries)
 	if err != nil {

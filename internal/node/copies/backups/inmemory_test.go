@@ -32,7 +32,7 @@ func fullCache(t *testing.T) (m *Manager, overwrite func()) {
 	}
 	put(t, m.Partitions, "0", "")
 	overwrite()
-	budget.AddTables(budget.Room())
+	budget.AddTables(budget.Available())
 	return m, overwrite
 }
 

@@ -85,7 +85,7 @@ func read(t *testing.T, m *Manager, token uint64) (nodeapi.BackupInfo, error) {
 	return info, err
 }
 
-func TestManager_BackupHasNoWriteFromAfterBegin(t *testing.T) {
+func TestManager_BackupExcludesWritesAfterBegin(t *testing.T) {
 	m, _ := newManager(t)
 	// Without a disk, the file is not written until it is read.
 	m.Disk = nil

@@ -33,7 +33,7 @@ func addBackup(t *testing.T, d *openBackups, token uint64, at time.Time) *counte
 	return f
 }
 
-func TestOpenBackups_LongestIdleOneIsClosedForANewOneUnlessItIsRead(t *testing.T) {
+func TestOpenBackups_EvictsTheLongestIdleBackupThatIsNotInUse(t *testing.T) {
 	d := openBackups{byToken: map[uint64]*openBackup{}}
 	first := addBackup(t, &d, 1, firstRead)
 	second := addBackup(t, &d, 2, firstRead.Add(time.Second))

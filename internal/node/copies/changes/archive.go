@@ -54,7 +54,7 @@ func (a *ArchiveSource) End(ctx context.Context, number int) (end changelog.End,
 	p := a.at(number)
 	// A cross-partition transaction is acknowledged before it is applied, so also wait for any
 	// prepared transaction.
-	confirmed = a.Partitions.Reader.AwaitRead(ctx, p) == nil && p.Pending().Wait(ctx) == nil
+	confirmed = a.Partitions.Reader.AwaitRead(ctx, p) == nil && p.Prepared().Wait(ctx) == nil
 	_, end, err = p.ChangeLog()
 	return end, confirmed, err
 }

@@ -126,7 +126,7 @@ func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statema
 	base.Time = g.Timestamp()
 	base.Holder = l.Holder()
 	base.Cursor = changelog.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: changelog.BatchID(g.Passed())}
-	base.Timeline = g.Lineage().At(m.Index)
+	base.Timeline = g.Timelines().At(m.Index)
 	for _, split := range g.Splits() {
 		base.Children = append(base.Children, split.Into)
 	}
@@ -175,9 +175,9 @@ func (l *Log) TooOld(logTime int64) bool {
 // they are too old. The changes may not be safe in the log yet (see Partition.Latest). A watch is
 // started by a log entry built with command.AppendWatch.
 func (l *Log) Watched(
-	p *partition.Partition, key string, prefix bool, from wire.WatchPosition, most int,
+	p *partition.Partition, key string, prefix bool, from wire.WatchPosition, maxBytes int,
 ) (c statemachine.Changes, ok bool) {
-	p.Locked(func(g *statemachine.Group) { c, ok = g.Changes(key, prefix, from, most) })
+	p.Locked(func(g *statemachine.Group) { c, ok = g.Changes(key, prefix, from, maxBytes) })
 	if len(c.Bodies) > 0 && l.TooOld(c.Time) {
 		return statemachine.Changes{}, false
 	}
@@ -186,8 +186,8 @@ func (l *Log) Watched(
 
 // RecordFlush records the user and client address that requested a database flush or swap, so that
 // undo can show who issued it. It does not block.
-func (l *Log) NoteFlush(name, user, client string) {
-	l.Recorder().NoteRequest(changelog.Request{Time: l.Partitions.Now(), Command: name, User: user, Client: client})
+func (l *Log) RecordFlush(name, user, client string) {
+	l.Recorder().RecordRequest(changelog.Request{Time: l.Partitions.Now(), Command: name, User: user, Client: client})
 }
 
 // Stats returns the change log's statistics, or nil if the change log is disabled.

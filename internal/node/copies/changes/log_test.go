@@ -115,7 +115,7 @@ func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 
 func TestLog_WithoutARecorderServesOnlyTheLastMinuteOfWatches(t *testing.T) {
 	l := openLog(t, 0)
-	l.NoteFlush("flushall", "user", "client")
+	l.RecordFlush("flushall", "user", "client")
 	if _, err := l.Inventory(); err == nil || l.Stats() != nil {
 		t.Errorf("Inventory() error = %v, Stats() = %+v; want an error and nil", err, l.Stats())
 	}

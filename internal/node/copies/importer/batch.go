@@ -18,7 +18,7 @@ import (
 // A valueBatch is a batch of keys and their encoded RDB values, which the reader passes to a
 // worker. All keys in a batch belong to one partition. As a result, workers mostly write to
 // different tables, and each table's locks and allocators stay in the cache of a single CPU.
-type batch struct {
+type valueBatch struct {
 	table *store.Table
 	bytes []byte
 	keys  []batchKey
@@ -49,10 +49,10 @@ func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int
 	// The batches of all partitions fill up at about the same time. The queue is large enough to
 	// hold them all, so that the reader can continue and no worker has to wait for it.
 	queued := len(i.tables) + 2*i.Workers
-	full := make(chan *batch, queued)
-	free := make(chan *batch, len(i.tables)+queued)
+	full := make(chan *valueBatch, queued)
+	free := make(chan *valueBatch, len(i.tables)+queued)
 	for range cap(free) {
-		free <- &batch{}
+		free <- &valueBatch{}
 	}
 	var all sync.WaitGroup
 	for range i.Workers {
@@ -67,7 +67,7 @@ func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int
 			}
 		})
 	}
-	keys, err = i.divide(ctx, r, size, full, free)
+	keys, err = i.fillBatches(ctx, r, size, full, free)
 	close(full)
 	all.Wait()
 	if cause := context.Cause(ctx); cause != nil {
@@ -79,14 +79,14 @@ func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int
 // fillBatches reads the file, adds each value to its partition's open batch, and sends each
 // completed batch to full. It stores values that are too large for a batch directly. It returns the
 // number of keys.
-func (i *job) divide(
+func (i *job) fillBatches(
 	ctx context.Context,
 	r *rdb.Reader,
 	size int64,
-	full chan<- *batch,
-	free <-chan *batch,
+	full chan<- *valueBatch,
+	free <-chan *valueBatch,
 ) (keys int, err error) {
-	open := make([]*batch, len(i.tables))
+	open := make([]*valueBatch, len(i.tables))
 	share := i.memoryPerBatch(cap(free))
 	limit := min(batchBytes, openBytes/len(open), share)
 	direct := i.newWorker()
@@ -191,7 +191,7 @@ func (i *job) presize(keys uint64) {
 }
 
 // add appends key and the current value of r to the batch.
-func (b *batch) add(key []byte, r *rdb.Reader) {
+func (b *valueBatch) add(key []byte, r *rdb.Reader) {
 	b.bytes = append(b.bytes, key...)
 	k := batchKey{value: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset}
 	b.bytes = append(b.bytes, r.Raw...)
@@ -200,7 +200,7 @@ func (b *batch) add(key []byte, r *rdb.Reader) {
 }
 
 // reset empties the batch for reuse. It releases the buffer if a large value has made it grow.
-func (b *batch) reset() {
+func (b *valueBatch) reset() {
 	b.bytes = b.bytes[:0]
 	b.keys = b.keys[:0]
 	if cap(b.bytes) > 4*batchBytes {
@@ -230,7 +230,7 @@ type hashedKey struct {
 }
 
 // store decodes and stores all values in b.
-func (w *worker) store(b *batch) error {
+func (w *worker) store(b *valueBatch) error {
 	start := 0
 	for some := range slices.Chunk(b.keys, len(w.hashed)) {
 		// Prefetch a chunk of keys before storing them, so that their cache misses overlap.

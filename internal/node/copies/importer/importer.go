@@ -87,7 +87,7 @@ func (i *job) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries
 	if err == nil {
 		err = r.CheckEnd()
 	}
-	if errors.Is(err, rdb.ErrCutOff) || errors.Is(err, rdb.ErrDamaged) {
+	if errors.Is(err, rdb.ErrTruncated) || errors.Is(err, rdb.ErrCorrupt) {
 		err = fmt.Errorf(advice, err)
 	}
 	if e, ok := errors.AsType[rdb.UnsupportedError](err); ok && e.Skippable() {

@@ -167,13 +167,13 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 	}
 }
 
-func TestRun_NamesTheValueForWhichTheContainerHasNoRoom(t *testing.T) {
+func TestRun_NamesTheValueThatExceedsTheMemoryBudget(t *testing.T) {
 	for bytes, fits := range map[int]bool{4 << 20: true, 19 << 20: false} {
 		o, _ := target(t, 0)
 		o.Memory.Within(footprint.NewBudget(56<<20, footprint.HostProcess{}))
 		_, err := Run(t.Context(), rdbSourceOf(t, 1, &rdb.Value{Text: make([]byte, bytes)}), o)
-		refused := strings.Contains(fmt.Sprint(err), `"key0": the memory budget`)
-		if fits != (err == nil) || fits == refused {
+		named := strings.Contains(fmt.Sprint(err), `"key0": the memory budget`)
+		if fits != (err == nil) || fits == named {
 			t.Errorf("importing %d bytes returned %v, want success=%v and any error to name the key",
 				bytes, err, fits)
 		}

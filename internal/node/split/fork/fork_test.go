@@ -74,7 +74,7 @@ func TestFork_DividesTheEntries(t *testing.T) {
 	}
 }
 
-func TestFork_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
+func TestFork_FillAndDropReturnPauseError(t *testing.T) {
 	table := store.New(store.Options{})
 	stop := errors.New("stop")
 	defer table.Close()
@@ -193,7 +193,7 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 
 // The child must end up with the latest value of each moving key, including values written after
 // the mirror's scan.
-func TestMirror_FillsTheChildAtTheEntryOfTheSplit(t *testing.T) {
+func TestMirror_FillsChildWhenSplitIsApplied(t *testing.T) {
 	usage := store.NewMemory(0)
 	table := store.New(store.Options{Memory: usage})
 	child := store.New(store.Options{Memory: usage})

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-func TestWriteList_HasClientsInTheOrderOfTheirIDs(t *testing.T) {
+func TestWriteList_FiltersAndSortsByID(t *testing.T) {
 	at := netip.MustParseAddrPort("127.0.0.1:9")
 	all := func() []Entry {
 		info := &session.ClientInfo{Name: "me", LibName: "lib", LibVersion: "1", User: "ann", RESP: 3, Redirect: -1}

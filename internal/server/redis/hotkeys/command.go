@@ -55,7 +55,7 @@ func parseMetrics(o *Options, args [][]byte) (rest [][]byte, err *resp.Error) {
 
 // parseOption parses the first option in args and returns the remaining arguments.
 func parseOption(o *Options, args [][]byte, asCluster bool) (rest [][]byte, err *resp.Error) {
-	const mostKeys, mostSeconds = 64, 1_000_000
+	const maxKeys, maxSeconds = 64, 1_000_000
 	if len(args) < 2 {
 		return nil, request.ErrSyntax
 	}
@@ -64,13 +64,13 @@ func parseOption(o *Options, args [][]byte, asCluster bool) (rest [][]byte, err 
 	rest = args[2:]
 	switch strings.ToLower(string(args[0])) {
 	case "count":
-		if !upTo(mostKeys) {
-			return nil, resp.Errf("COUNT must be between 1 and %d", mostKeys)
+		if !upTo(maxKeys) {
+			return nil, resp.Errf("COUNT must be between 1 and %d", maxKeys)
 		}
 		o.Count = int(n)
 	case "duration":
-		if !upTo(mostSeconds) {
-			return nil, resp.Errf("DURATION must be between 1 and %d", mostSeconds)
+		if !upTo(maxSeconds) {
+			return nil, resp.Errf("DURATION must be between 1 and %d", maxSeconds)
 		}
 		o.Duration = time.Duration(n) * time.Second
 	case "sample":

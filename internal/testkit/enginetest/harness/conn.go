@@ -37,9 +37,9 @@ func (h *Harness) Connect() *Conn {
 	h.T.Helper()
 	c := &Conn{Harness: h, Delivered: make(chan *session.PendingReply, 1<<16)}
 	c.Client = resptest.New(h.T, &transport{conn: c})
-	ses, refused := h.Server.Admit(clientAddr, clientAddr, c)
+	ses, rejection := h.Server.Admit(clientAddr, clientAddr, c)
 	if ses == nil {
-		h.T.Fatalf("Admit() rejected the connection: %s", refused.String())
+		h.T.Fatalf("Admit() rejected the connection: %s", rejection.String())
 	}
 	ses.RedisCluster = h.RedisCluster
 	c.Session = ses

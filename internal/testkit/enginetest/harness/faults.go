@@ -15,8 +15,8 @@ import (
 // queue is full.
 type BusyLog struct {
 	dataset.Submitter
-	After    atomic.Int32 // number of writes to accept first
-	Refusals atomic.Int32 // number of writes to reject after that
+	After      atomic.Int32 // number of writes to accept first
+	Rejections atomic.Int32 // number of writes to reject after that
 }
 
 // InjectBusyLog inserts a BusyLog between the engine and the node. It must be called before the
@@ -29,7 +29,7 @@ func (h *Harness) InjectBusyLog() *BusyLog {
 
 // Submit implements dataset.Submitter.
 func (l *BusyLog) Submit(p *partition.Partition, now int64, entry []byte, sink partition.Waiter) (uint64, error) {
-	if l.After.Add(-1) < 0 && l.Refusals.Add(-1) >= 0 {
+	if l.After.Add(-1) < 0 && l.Rejections.Add(-1) >= 0 {
 		return 0, wal.ErrBusy
 	}
 	return l.Submitter.Submit(p, now, entry, sink)

@@ -39,14 +39,14 @@ type Peer struct {
 	Entries      [][]byte      // the entries of all proposed writes
 	OnAdmin      func(request []byte) ([]byte, error)
 
-	mu        sync.Mutex
-	asked     []ReadBarrier
-	reads     []partition.ReadWaiter // reads waiting for their barrier
-	writes    []pendingWrite         // writes waiting to be committed
-	topology  wire.Topology
-	version   uint64
-	onChange  func()
-	something chan struct{} // signals new reads or writes; capacity 1
+	mu       sync.Mutex
+	barriers []ReadBarrier
+	reads    []partition.ReadWaiter // reads waiting for their barrier
+	writes   []pendingWrite         // writes waiting to be committed
+	topology wire.Topology
+	version  uint64
+	onChange func()
+	arrived  chan struct{} // signals new reads or writes; capacity 1
 }
 
 // A ReadBarrier records the arguments of a call to BeginRead.
@@ -58,7 +58,7 @@ type ReadBarrier struct {
 
 // NewPeer returns a Peer that leads all partitions.
 func NewPeer() *Peer {
-	return &Peer{LeaderErrors: map[int]error{}, NoReplica: map[int]bool{}, something: make(chan struct{}, 1)}
+	return &Peer{LeaderErrors: map[int]error{}, NoReplica: map[int]bool{}, arrived: make(chan struct{}, 1)}
 }
 
 // NewWithPeer is like New, but replaces Raft with a new Peer that the test controls.
@@ -150,7 +150,7 @@ func (p *Peer) BeginRead(
 	// The search service can call BeginRead with a nil waiter at any time, even while a test is
 	// setting Quiet. Check w first to avoid a data race.
 	if w != nil && !p.Quiet {
-		p.asked = append(p.asked, ReadBarrier{Partition: q.Number, Level: level, Arg: arg})
+		p.barriers = append(p.barriers, ReadBarrier{Partition: q.Number, Level: level, Arg: arg})
 	}
 	err := p.LeaderErrors[q.Number]
 	switch {
@@ -180,7 +180,7 @@ func (p *Peer) EndRead(*partition.Partition, partition.ReadGrant) error {
 
 func (p *Peer) signal() {
 	select {
-	case p.something <- struct{}{}:
+	case p.arrived <- struct{}{}:
 	default:
 	}
 }
@@ -285,7 +285,7 @@ func (p *Peer) AutoComplete(t testing.TB, rng *rand.Rand) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-p.something:
+			case <-p.arrived:
 			}
 			for reads, writes := p.Waiting(); reads+writes > 0; reads, writes = p.Waiting() {
 				if writes > 0 && (reads == 0 || rng.IntN(2) == 0) {
@@ -338,12 +338,12 @@ func (p *Peer) Admin(_ context.Context, request []byte) ([]byte, error) {
 }
 
 // TakeBarriers returns the read barriers requested since the previous call.
-func (p *Peer) TakeBarriers() (asked []ReadBarrier) {
+func (p *Peer) TakeBarriers() (barriers []ReadBarrier) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	asked = p.asked
-	p.asked = nil
-	return asked
+	barriers = p.barriers
+	p.barriers = nil
+	return barriers
 }
 
 // SplitMeter counts the call in Samples. It returns nil, which makes the engine report every

@@ -82,7 +82,7 @@ func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
 
 // Some stores lose multipart uploads. Garage 2.2.0, for example, aborts an upload when another
 // client writes the same key, and a canceled attempt to upload a part corrupts that part.
-func TestPut_ReportsAnUploadThatMustBeginAgain(t *testing.T) {
+func TestPut_ReportsALostMultipartUpload(t *testing.T) {
 	for code, status := range map[string]int{"NoSuchUpload": http.StatusNotFound, "InvalidPart": http.StatusBadRequest} {
 		store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(io.Discard, r.Body)

@@ -90,8 +90,8 @@ func (r *Result) keep(key []byte) {
 }
 
 const (
-	putConcurrency = 8
-	deletesAtOnce  = 1000
+	putConcurrency  = 8
+	deleteBatchSize = 1000
 )
 
 // Memory estimates the number of bytes that Put needs to restore a backup of the given size.
@@ -185,7 +185,7 @@ func (p *putter) compare(ctx context.Context) error {
 		if p.Mode == Exact && !p.DryRun {
 			newer = append(newer, string(key))
 		}
-		if len(newer) == deletesAtOnce {
+		if len(newer) == deleteBatchSize {
 			err = deleteAll(ctx, p.db, newer)
 			newer = nil
 		}

@@ -29,8 +29,8 @@ func View(e *store.Entry) *store.Collection {
 
 // Encoding returns the reply to OBJECT ENCODING. It is "listpack" if all elements are short and
 // there are no more than maxElements of them, and large otherwise.
-func Encoding(e *store.Entry, most int, large string) string {
-	if isListpack(View(e), most) {
+func Encoding(e *store.Entry, maxElements int, large string) string {
+	if isListpack(View(e), maxElements) {
 		return "listpack"
 	}
 	return large

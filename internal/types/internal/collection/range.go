@@ -13,7 +13,7 @@ import (
 // Bounds converts a Redis-style inclusive index range into the half-open range [from, to) over n
 // elements. Negative indexes count from the end, so 0 and -1 select all elements. Out-of-range
 // indexes are clamped.
-func Places[N int | int64](first, last int64, n N) (from, to N) {
+func Bounds[N int | int64](first, last int64, n N) (from, to N) {
 	size := int64(n)
 	if first < 0 {
 		first = max(first+size, 0)

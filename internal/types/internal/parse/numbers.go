@@ -28,7 +28,7 @@ func ErrArity[Name string | []byte](name Name) *resp.Error {
 }
 
 // RejectArity replies with ErrArity.
-func RefuseArity(c *command.Call) { c.W.Error(ErrArity(c.Args[0])) }
+func RejectArity(c *command.Call) { c.W.Error(ErrArity(c.Args[0])) }
 
 // Integer parses an integer argument. If arg is not an integer, it returns 0 and
 // command.ErrNotInteger.
@@ -156,9 +156,9 @@ func Milliseconds(ms float64) time.Duration {
 
 // TimeoutAt returns the Wait.Limit function for a command whose timeout is the argument at the
 // given index. A negative index counts from the end.
-func TimeoutAt(place int) func(args [][]byte) (time.Duration, bool, *resp.Error) {
+func TimeoutAt(index int) func(args [][]byte) (time.Duration, bool, *resp.Error) {
 	return func(args [][]byte) (time.Duration, bool, *resp.Error) {
-		limit, err := timeout(args[(len(args)+place)%len(args)])
+		limit, err := timeout(args[(len(args)+index)%len(args)])
 		return limit, true, err
 	}
 }

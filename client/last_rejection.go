@@ -1,0 +1,99 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/retry"
+)
+
+// lastRejection tracks the most recent rejection of a call that is being retried, so that the call
+// can fail with that rejection if its partition remains unavailable. Without it, the deadline could
+// expire in the middle of the last attempt, and the caller would see a timeout or an unknown
+// outcome with no explanation.
+type lastRejection struct {
+	deadline time.Time // zero if the call has no deadline
+	timeout  time.Duration
+	sentAt   time.Time // when the last attempt was sent
+
+	// The following fields describe the last attempt. The status is OK unless the attempt was
+	// rejected because there was no leader, there were too few replicas, or the server was busy.
+	status wire.Status
+	text   string
+	took   time.Duration
+}
+
+// newLastRejection returns the tracker for a call that has just made its first attempt. The bounded
+// argument reports whether the deadline of ctx was set by the caller rather than by
+// Options.Timeout.
+func (c *Client) newLastRejection(ctx context.Context, cl *call, bounded bool) lastRejection {
+	r := lastRejection{timeout: c.opts.Timeout}
+	if bounded {
+		r.timeout = time.Duration(cl.req.DeadlineMs) * time.Millisecond
+	}
+	r.deadline, _ = ctx.Deadline()
+	r.sentAt = r.deadline.Add(-r.timeout)
+	return r
+}
+
+// record stores the outcome of the attempt that has just finished.
+func (r *lastRejection) record(cl *call) {
+	r.status = wire.OK
+	r.text = cl.text
+	r.took = 0
+	switch {
+	case cl.try.Outcome != retry.Replied, r.deadline.IsZero():
+	case cl.try.Status == wire.Unavailable:
+		r.status = wire.Unavailable
+		r.took = time.Since(r.sentAt) // the next attempt may take as long, e.g. for the same lock
+	case cl.try.Status == wire.NotLeader, cl.try.Status == wire.Busy, cl.try.Status == wire.NoReplicas:
+		r.status = cl.try.Status
+	}
+}
+
+// beginAttempt records the start of a new attempt and reports whether there is enough time left to
+// make it. It returns false only for a rejected write that has definitely not been executed, where
+// running out of time would turn a known outcome into an unknown one.
+func (r *lastRejection) beginAttempt(cl *call) bool {
+	r.sentAt = time.Now()
+	if r.status == wire.OK || cl.try.MayHaveExecuted || !cl.request().Writes {
+		return true
+	}
+	return r.deadline.Sub(r.sentAt) >= retry.TimeForReply(r.timeout, r.took)
+}
+
+// explainTimeout replaces the outcome of an attempt that timed out with the rejection of the
+// previous attempt, and reports whether it did so. It leaves the outcome unchanged if the call is a
+// write that may have been executed.
+func (r *lastRejection) explainTimeout(cl *call) bool {
+	timedOut := false
+	switch cl.try.Outcome {
+	case retry.TimedOut, retry.TimedOutSent:
+		timedOut = true
+	case retry.Canceled, retry.CanceledSent:
+		timedOut = errors.Is(cl.cause, context.DeadlineExceeded)
+	}
+	explains := r.status != wire.OK && r.status != wire.NotLeader
+	if !timedOut || !explains || cl.outcomeUnknown() {
+		return false
+	}
+	cl.try.Outcome = retry.Replied
+	cl.try.Status = r.status
+	cl.text = r.text
+	return true
+}
+
+// unavailablePart describes the part of the cluster that the call could not reach, for use in an
+// error message.
+func (cl *call) unavailablePart() string {
+	switch {
+	case cl.across():
+		return "one of its partitions, or partition 0,"
+	case cl.partition < 0:
+		return "the server"
+	}
+	return fmt.Sprint("partition ", cl.partition)
+}

@@ -1,0 +1,83 @@
+package client
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// innerStatus examines the body of an OK reply for rejections that are relevant to the retry
+// policy, and returns the status that the call should be treated as having. It returns OK if there
+// are none.
+func (cl *call) innerStatus() wire.Status {
+	switch {
+	case cl.req.Op == wire.OpWriteBatch:
+		return cl.batchStatus()
+	case cl.req.Op != wire.OpCommand || !cl.req.Writes() || !cl.try.MayHaveExecuted:
+		return wire.OK
+	case isTransientError(cl.dst):
+		return wire.UnknownOutcome // this attempt was rejected, but an earlier one may have been executed
+	case cl.replyHas(wire.ReplyRetryAfter):
+		return wire.SessionExpired // the server did not store the reply, so retrying cannot help
+	}
+	return wire.OK
+}
+
+// isTransientError reports whether a RESP reply is an error caused by the server's current state
+// rather than by the data.
+func isTransientError(reply []byte) bool {
+	code, _, _ := bytes.Cut(reply, []byte(" "))
+	return slices.Contains([]string{"-BUSY", "-TRYAGAIN", "-OOM"}, string(code))
+}
+
+// batchStatus derives a status for a whole write batch from the statuses of its items.
+//
+// It returns UnknownOutcome if an item was rejected in this attempt but may have been executed by
+// an earlier one. It returns SessionExpired or Busy if every item has that status. If only some
+// items report an expired session, it discards the session, so that the next batch starts a new
+// one, and returns OK.
+func (cl *call) batchStatus() wire.Status {
+	var items wire.ItemResults
+	if (cl.session == nil && !cl.try.MayHaveExecuted) || items.Decode(cl.dst) != nil {
+		return wire.OK
+	}
+	var item wire.ItemResult
+	all := items.Len()
+	expired := 0
+	busy := 0
+	for range all {
+		if _, err := items.Next(&item); err != nil {
+			return wire.OK // the caller reports the malformed reply
+		}
+		switch item.Status {
+		case wire.SessionExpired:
+			expired++
+		case wire.Busy:
+			busy++
+		}
+		if cl.try.MayHaveExecuted && (item.Status.Retry() == wire.RetrySafe || item.Status == wire.PermissionDenied) {
+			return wire.UnknownOutcome
+		}
+	}
+	if busy > 0 && busy == all {
+		return wire.Busy
+	}
+	if expired > 0 && expired == all {
+		return wire.SessionExpired
+	}
+	if expired > 0 && cl.session != nil {
+		cl.session.conn.dropSession(cl.session)
+	}
+	return wire.OK
+}
+
+// rejectsConnections reports whether the server's response to the handshake is a RESP error that
+// rejects the connection. The server sends these errors in RESP because it does not yet know which
+// protocol the client speaks.
+func rejectsConnections(reply []byte) bool {
+	return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) ||
+		bytes.HasPrefix(reply, []byte("-ERR "+network.TLSRequiredText)) ||
+		bytes.HasPrefix(reply, []byte("-ERR the server is shutting down"))
+}

@@ -1,0 +1,65 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/retry"
+)
+
+func TestRefusals_InAReplyBodyReachTheRetryPolicy(t *testing.T) {
+	batch := func(statuses ...wire.Status) string {
+		body := wire.BeginBatch(nil)
+		for _, s := range statuses {
+			body = wire.AppendItem(body, s, 0, nil)
+		}
+		wire.FinishBatch(body, 0, len(statuses))
+		return string(body)
+	}
+	for name, c := range map[string]struct {
+		op              wire.Op
+		mayHaveExecuted bool
+		body            string
+		want            wire.Status
+	}{
+		"a rejected command":          {wire.OpCommand, false, "-TRYAGAIN later\r\n", wire.OK},
+		"rejected after a lost reply": {wire.OpCommand, true, "-TRYAGAIN later\r\n", wire.UnknownOutcome},
+		"an error caused by the data": {wire.OpCommand, true, "-BUSYGROUP it exists\r\n", wire.OK},
+		"a rejected item":             {wire.OpWriteBatch, false, batch(wire.OK, wire.NoSpace), wire.OK},
+		"an item after a lost reply":  {wire.OpWriteBatch, true, batch(wire.OK, wire.NoSpace), wire.UnknownOutcome},
+		"an expired session":          {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.SessionExpired), wire.SessionExpired},
+		"expired in one partition":    {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
+	} {
+		db := new(Client) // a client without routes, as for a standalone server
+		cl := &call{dst: []byte(c.body), session: &session{conn: new(conn)}}
+		cl.req.Op = c.op
+		cl.try = retry.State{Outcome: retry.Replied, MayHaveExecuted: c.mayHaveExecuted}
+		if ok := db.succeeded(cl); ok != (c.want == wire.OK) || cl.try.Status != c.want {
+			t.Errorf("%s: status = %v, want %v", name, cl.try.Status, c.want)
+		} else if !ok && !errors.Is(db.failure(cl, nil), ErrUnknownOutcome) {
+			t.Errorf("%s: failure() = %v, want ErrUnknownOutcome", name, db.failure(cl, nil))
+		}
+	}
+}
+
+func TestRefusal_ServerAtItsConnectionLimitIsUnavailable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := Open(ctx, Options{Addresses: []string{"full:1"}, Dial: func(context.Context, string, string) (net.Conn, error) {
+			here, there := net.Pipe()
+			go io.Copy(io.Discard, there)
+			go io.WriteString(there, "-ERR max number of clients reached\r\n")
+			return here, nil
+		}})
+		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrProtocol) {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,61 @@
+package raftgroup
+
+import "github.com/prakashpandey/vegadb/internal/storage/wal"
+
+// CorruptionCheck determines whether a corrupt snapshot is the only data that a group has lost. It
+// is consulted when the group's Recovery fails.
+//
+// The distinction matters because all groups share one log. If the log is intact, then this node's
+// votes in all other groups are intact too, and the group's other replicas can simply replace this
+// replica. If log records are missing as well, votes may have been lost in several groups.
+//
+//	for each record of the group: d.Add(&rec)    // the same records as for Recovery
+//	hard, only := d.OnlySnapshotLost()
+type CorruptionCheck struct {
+	r     *Recovery
+	index uint64 // index of the corrupt snapshot
+	// reached is the group's highest index in the log. A snapshot either covers entries that were
+	// written to the log earlier, or was received from the leader, which the log also records. If
+	// the log does not reach the snapshot's index, the log's tail must therefore be missing.
+	reached uint64
+	err     error
+}
+
+// NewCorruptionCheck returns a CorruptionCheck for group. index is the highest index among the
+// group's corrupt snapshots, and mustReach has the same meaning as BaseSnapshot.MustReach.
+func NewCorruptionCheck(group uint32, index, mustReach uint64) *CorruptionCheck {
+	r := NewRecovery(group, BaseSnapshot{Index: index, Raft: true, Source: "the corrupt snapshot", MustReach: mustReach})
+	r.anyTerm = true
+	return &CorruptionCheck{r: r, index: index}
+}
+
+// Add processes the group's next log record.
+func (d *CorruptionCheck) Add(rec *wal.Record) {
+	if d.err != nil {
+		return
+	}
+	checked := *rec
+	switch {
+	case IsEntry(rec.Type):
+		checked.Payload = nil // entries are checked but not applied
+		d.reached = max(d.reached, rec.Index)
+	case rec.Type == RecordReset:
+		index, err := decodeNumber(rec)
+		d.reached = max(d.reached, index)
+		d.err = err
+	case rec.Type == RecordGone:
+		d.reached = 0 // earlier records belong to a removed replica
+	}
+	if d.err == nil {
+		_, d.err = d.r.Add(&checked)
+	}
+	for d.r.Next() != nil {
+	}
+}
+
+// OnlySnapshotLost returns the replica's hard state and reports whether the corrupt snapshot is the
+// only missing data. Call it after the last record has been added.
+func (d *CorruptionCheck) OnlySnapshotLost() (HardState, bool) {
+	hard, raft := d.r.Raft()
+	return hard, d.err == nil && raft && max(d.reached, hard.Commit) >= d.index && d.r.Finish() == nil
+}

@@ -1,0 +1,131 @@
+package raftgroup_test
+
+import (
+	"testing"
+)
+
+// excuseVoters stops waiting for voters if the replica has missed a membership change, as package
+// replicas does.
+func (n *node) excuseVoters() {
+	s, _ := n.status()
+	for _, voter := range s.Awaited {
+		if reported := n.w.admin.reported; reported != nil && reported.Index > s.Conf.Index {
+			n.host.StopWaiting(testGroup, voter.ID)
+		}
+	}
+}
+
+func TestPowerCut_OnOneNodeLosesNoWritesInRandomHistories(t *testing.T) {
+	for i := range uint64(*seeds) {
+		h := newHistory(t, *firstSeed+i)
+		h.w.weakFsync = true
+		if s, _ := h.w.at(1).status(); len(s.Conf.Voters) > 1 {
+			h.w.lossy = h.w.nodes[:1]
+		}
+		h.run()
+	}
+}
+
+// weakWorld returns a world with three voters and a spare node, all of which use a weak fsync
+// policy and so lose their unsynced records in losePower.
+func weakWorld(t *testing.T) *world {
+	w := newWorld(t, 3, 1, 1)
+	w.weakFsync = true
+	w.lossy = w.nodes
+	w.quiesce()
+	return w
+}
+
+func (n *node) losePower() {
+	n.disk.records = n.disk.records[:n.disk.synced]
+	n.crash()
+}
+
+// mustPut performs two writes, so that the logs also record the commit of the first.
+func (w *world) mustPut() {
+	for range 2 {
+		o := w.witness.put(w.mustLead(), "k", 10)
+		w.until("a write is acknowledged", func() bool { return o.over && o.err == nil })
+	}
+}
+
+// Two replicas commit a write, and one of them loses it in a power failure. While the replica with
+// the only remaining copy is isolated, the other two must not elect a leader.
+func TestPowerCut_ReplicaElectsNobodyWithoutTheOnlyCopyOfAWrite(t *testing.T) {
+	for _, role := range []string{"leader", "follower"} {
+		w := weakWorld(t)
+		victim := w.mustLead()
+		keeper := w.follower()
+		if role == "follower" {
+			victim, keeper = keeper, victim
+		}
+		behind := w.at(6 - victim.index - keeper.index)
+		w.isolate(behind, true)
+		w.mustPut()
+		victim.losePower()
+		w.isolate(behind, false)
+		w.isolate(keeper, true)
+		victim.start()
+		w.run(10_000)
+		s, _ := victim.status()
+		if w.leader() != nil || len(s.Awaited) != 1 || s.Awaited[0].ID != keeper.replica() {
+			t.Fatalf("the former %s is waiting for %v; want no leader while node %d is isolated:\n%s",
+				role, s.Awaited, keeper.index, w.describe())
+		}
+		w.quiesce()
+	}
+}
+
+func TestPowerCut_FollowerRejoinsWithoutAnElectionTimeout(t *testing.T) {
+	w := weakWorld(t)
+	w.mustPut()
+	w.run(1000)
+	victim := w.follower()
+	victim.losePower()
+	victim.start()
+	w.run(400)
+	if s, _ := victim.status(); s.Recovering || w.leader() == nil {
+		t.Fatalf("the follower did not catch up within 400 ms:\n%s", w.describe())
+	}
+	w.quiesce()
+}
+
+func TestPowerCut_OnAllNodesKeepsAWriteSyncedByOneReplica(t *testing.T) {
+	for index := 1; index <= 4; index++ {
+		w := weakWorld(t)
+		keeper := w.at(index)
+		if keeper.replica() == 0 {
+			w.until("a learner", func() bool { return w.admin.addLearner(keeper) })
+			w.run(100)
+			w.quiesce()
+		}
+		w.mustPut()
+		w.quiesce()
+		keeper.sync()
+		for _, n := range w.nodes {
+			n.losePower()
+			n.start()
+		}
+		w.isolate(keeper, true)
+		w.run(5000)
+		// The witness fails the test if a different entry takes the index of an acknowledged write.
+		w.quiesce()
+	}
+}
+
+func TestPowerCut_MistakenForACrashIsDetected(t *testing.T) {
+	w := weakWorld(t)
+	w.mustPut()
+	w.quiesce()
+	victim := w.follower()
+	s, _ := victim.status()
+	victim.losePower()
+	w.weakFsync = false
+	victim.start()
+	losses := 0
+	victim.host.AfterCrash(map[uint32]uint64{testGroup: s.Term}, func() { losses++ })
+	w.quiesce()
+	if losses != 1 {
+		t.Errorf("the host reported %d losses, want 1", losses)
+	}
+}

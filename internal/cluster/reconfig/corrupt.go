@@ -1,0 +1,43 @@
+package reconfig
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+)
+
+// corruptReplica returns the ID of a replica that its node has reported as corrupt, provided that
+// the group can operate without it. It returns 0 if there is no such replica.
+//
+// A corrupt replica neither votes nor acknowledges writes, so it is safe to remove before a
+// replacement exists: the number of other voters needed for a commit stays the same or decreases.
+// The removal also has to come first, because the node keeps all of the replica's files until the
+// group has removed it, so that an operator can still restore them.
+//
+// If a majority of the voters are corrupt or unavailable, the group has no leader and no replica is
+// removed.
+func (d *driver) corruptReplica() (id uint64) {
+	if d.v.Corrupt == nil || d.st.Group == metaGroup {
+		return 0
+	}
+	healthyVoters := 0
+	for _, r := range d.st.Conf.Replicas() {
+		if r.ID != d.st.Replica && d.v.Corrupt(d.st.Group, r) {
+			id = cmp.Or(id, r.ID)
+		} else if r.Role == raftgroup.Voter && d.progress[r.ID].Active {
+			healthyVoters++
+		}
+	}
+	if 2*healthyVoters <= len(d.st.Conf.Voters) {
+		return 0
+	}
+	return id
+}
+
+// mayReplace reports whether the replica named by meta.ReplaceReplica can be removed now. Unlike a
+// corrupt replica, it still votes, so it is removed only while all other voters are available.
+func (d *driver) mayReplace(id uint64) bool {
+	voters := d.st.Conf.Voters
+	return slices.Contains(voters, id) && len(voters) > 1 && d.votersAreActive(id) && !d.voterIsLoading(id)
+}

@@ -1,0 +1,113 @@
+package reconfig
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// corrupt marks the given replicas as inactive and makes their nodes report them as corrupt.
+func (s *scene) corrupt(ids ...uint64) {
+	for _, id := range ids {
+		for i := range s.all {
+			if s.all[i].ID == id {
+				s.all[i].Active = false
+			}
+		}
+	}
+	s.v.Corrupt = func(_ uint32, r raftgroup.Replica) bool {
+		for _, id := range ids {
+			if r.ID == id {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+func removeCorrupt(id, revision uint64) Action {
+	return Action{Change: &raftgroup.Change{Remove: []uint64{id}, Revision: revision}, Corrupt: id}
+}
+
+func TestDamagedReplica_IsRemovedBeforeItsReplacementIsAdded(t *testing.T) {
+	s := newScene([]int{1, 2, 3})
+	s.corrupt(3)
+	s.wants(t, "corrupt voter", removeCorrupt(3, 3))
+	s.wants(t, "removal in flight", Action{})
+	s = newScene([]int{1, 2, 3}, 4)
+	s.corrupt(4)
+	s.wants(t, "corrupt learner", removeCorrupt(4, 3))
+	s = newScene([]int{1, 2, 3})
+	s.retarget(1, 2, 4)
+	s.corrupt(2)
+	s.wants(t, "corrupt voter while a move is pending", removeCorrupt(2, 4))
+}
+
+// After a corrupt replica has been removed, the meta group gives it a new ID in the target. The
+// leader must add that replica on the same node.
+func TestDamagedReplica_ReplacementIsAddedUnderANewID(t *testing.T) {
+	s := newScene([]int{1, 2})
+	s.corrupt(3)
+	s.pl.Target = append(target(1, 2), meta.Replica{Node: node(3), ID: 4})
+	s.pl.Revision = 4
+	s.wants(t, "new ID on the same node", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(3)}}}))
+}
+
+func TestDamagedReplica_IsNotRemovedWithoutAHealthyMajority(t *testing.T) {
+	for what, s := range map[string]*scene{
+		"one of two corrupt": newScene([]int{1, 2}), "two of three corrupt": newScene([]int{1, 2, 3}), "three of five corrupt": newScene([]int{1, 2, 3, 4, 5}),
+	} {
+		s.corrupt(2, 3, 4)
+		s.wants(t, what, Action{})
+	}
+	s := newScene([]int{1, 2, 3})
+	s.corrupt(3)
+	s.progress(2).Active = false
+	s.wants(t, "one of the two intact voters is inactive", Action{})
+	s = newScene([]int{1, 2, 3})
+	s.st.Group = 0
+	s.v.Corrupt = func(uint32, raftgroup.Replica) bool { return true }
+	s.wants(t, "meta group", Action{})
+}
+
+func TestDamagedReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T) {
+	splitting := false
+	silent := func(s *scene) *scene {
+		s.pl.Target = target(1, 2, 4)
+		s.pl.Revision = 4
+		s.v.Heard = func(n ring.NodeID) bool { return n != node(4) }
+		s.v.HasReservedSplit = func(uint32) bool { return splitting }
+		return s
+	}
+	s := silent(newScene([]int{1, 2}, 4))
+	s.progress(4).Active = false
+	s.progress(4).CaughtUp = false
+	s.wants(t, "silent learner without a reserved split", Action{})
+	splitting = true
+	s.wants(t, "silent learner with a reserved split", change(raftgroup.Change{Remove: []uint64{4}}))
+
+	s = silent(newScene([]int{1, 2}))
+	s.wants(t, "learner removed, node still silent", Action{})
+	s.v.Heard = func(ring.NodeID) bool { return true }
+	s.wants(t, "learner removed, node responsive again",
+		change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
+}
+
+func TestReplacedReplica_IsRemovedOnlyWhileAllOtherVotersAreAvailable(t *testing.T) {
+	s := newScene([]int{1, 2, 3})
+	s.pl.Replace = 3
+	s.progress(2).Active = false
+	s.wants(t, "another voter is inactive", Action{})
+	s.progress(2).Active = true
+	s.wants(t, "all other voters are active", Action{Change: &raftgroup.Change{Remove: []uint64{3}, Revision: 3}})
+
+	s = newScene([]int{1, 2})
+	s.pl.Replace = 3
+	s.wants(t, "replica already removed", Action{})
+
+	s = newScene([]int{1, 2, 3})
+	s.pl.Replace = 1
+	s.wants(t, "replica is the leader", Action{Transfer: 2})
+}

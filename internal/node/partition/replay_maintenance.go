@@ -1,0 +1,86 @@
+package partition
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// replayMaintenance frees memory during recovery, when neither the sweeper nor Limiter.Maintain is
+// running. Without it, a starting node would retain every key that has expired and every collection
+// that has been deleted since the last snapshot.
+type replayMaintenance struct {
+	mu    sync.Mutex   // acquired before any partition's lock
+	dueAt atomic.Int64 // value of store.Memory.Taken at which to run next
+}
+
+// runIfDue sweeps and compacts all partitions each time the tables have grown by 1/32. The other
+// replay goroutines block here until it has finished, so they cannot allocate memory faster than it
+// is freed.
+func (u *replayMaintenance) runIfDue(s *Set) {
+	const growthShare, minGrowth = 32, 2 << 20
+	if s.Memory.Taken() <= u.dueAt.Load() {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if s.Memory.Taken() <= u.dueAt.Load() {
+		return
+	}
+	var tables []*store.Table
+	for _, p := range s.all { // Present does not include the children of splits yet
+		if p.sweepReplayed() {
+			tables = append(tables, p.Table)
+		}
+	}
+	s.Memory.Maintain(tables)
+	for _, table := range tables {
+		for table.CompactStep() {
+		}
+	}
+	u.dueAt.Store(s.Memory.Taken() + max(s.Memory.Used()/growthShare, minGrowth))
+}
+
+// CompactReplayed frees all memory that recovery no longer needs, however small the amount.
+func (s *Set) CompactReplayed() {
+	for _, p := range s.all {
+		if p.sweepReplayed() {
+			p.Table.Compact()
+		}
+	}
+}
+
+// DiscardReplayed empties all tables during recovery. The node must not start after that. Replay
+// may continue, but its results are incorrect, so they are no longer recorded in the change log.
+func (s *Set) DiscardReplayed() {
+	s.discarded.Store(true)
+	for _, p := range s.all {
+		p.mu.Lock()
+		if p.IsOpen() {
+			for _, f := range p.Recovered.Forks {
+				f.View.Close()
+				f.Restored = true
+			}
+			p.Table.Clear()
+		}
+		p.mu.Unlock()
+	}
+	s.CompactReplayed()
+}
+
+// sweepReplayed removes the keys that the sweeper would be allowed to remove at this point in the
+// log, which are the unwatched keys that have expired as of the log time. It reports whether the
+// partition is open.
+func (p *Partition) sweepReplayed() (open bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.IsOpen() {
+		return false
+	}
+	logTime := p.group.State().Timestamp
+	limit := store.SweepLimit{Version: math.MaxUint64, Time: logTime, Keep: p.group.Watched()}
+	p.Splits.Sweep(p.Table, p.group.Moved(), limit, logTime, math.MaxInt)
+	return true
+}

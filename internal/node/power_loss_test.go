@@ -1,0 +1,149 @@
+//go:build integration || long
+
+package node
+
+import (
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// shutDown shuts node i down gracefully.
+func (c *testCluster) shutDown(i int) {
+	c.opts[i].Cluster.PeerAddr = c.nodes[i].network.PeerAddr()
+	c.nodes[i].Close()
+	c.nodes[i] = nil
+}
+
+// withoutPowerFile calls do while node i is unable to write datadir.PowerFile.
+func (c *testCluster) withoutPowerFile(i int, do func(int)) {
+	c.hooks[i].set(func(op vfs.Op) error {
+		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, datadir.PowerFile) {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	defer c.hooks[i].clear()
+	do(i)
+}
+
+// Under the fsync policy never, nodes 0 and 1 acknowledge a write while node 2 is down. Then node 0
+// stops, and node 1 restarts together with node 2. If node 1 may have lost the write in a power
+// failure, the two must wait for node 0. Otherwise they must serve the write without it.
+func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
+	t.Parallel()
+	crash := func(c *testCluster) { c.withoutPowerFile(1, c.shutDown) }
+	cut := func(c *testCluster) { c.stop(1) }
+	start := func(c *testCluster) { c.start(1) }
+	shutDown := func(c *testCluster) { c.shutDown(1) }
+	reboot := func(c *testCluster) { c.setDisk(1, c.disks[1].CrashClone(nil)) }
+	useAlways := func(c *testCluster) { c.opts[1].Durability = wal.Always }
+	startFull := func(c *testCluster) { c.withoutPowerFile(1, c.start) }
+	corruptPowerFile := func(c *testCluster) { corruptFile(c.t, c.disks[1], "data/"+datadir.PowerFile) }
+	type steps []func(*testCluster)
+	for _, test := range []struct {
+		name          string
+		before, after steps // run before and after the write
+		waits         bool
+	}{
+		{"crash", nil, steps{crash}, false},
+		{"clean stop and reboot", nil, steps{shutDown, reboot}, false},
+		{"crash after an earlier power loss", steps{cut, start}, steps{crash}, false},
+		{"power loss after a change to always", steps{crash, useAlways, start}, steps{cut}, false},
+		{"power loss after startup on a full disk", steps{shutDown, startFull}, steps{cut}, false},
+		{"cut", nil, steps{cut}, true},
+		{"power loss and crash", nil, steps{cut, start, crash}, true},
+		{"power loss and clean stop", nil, steps{cut, start, shutDown}, true},
+		{"power loss and change to always", nil, steps{cut, useAlways, start, cut}, true},
+		{"power loss and corrupt file", nil, steps{cut, corruptPowerFile}, true},
+	} {
+		bubble.Run(t, test.name, func(t *testing.T) {
+			c := startPeers(t, 3, wal.Never)
+			c.settled(3)
+			key := c.keyOf(0)
+			for _, step := range test.before {
+				step(c)
+			}
+			c.settled(3)
+			c.shutDown(2)
+			// Wait for elections and meta group activity to finish, because they would sync the
+			// write.
+			time.Sleep(10 * time.Second)
+			c.put(key, "acknowledged")
+			c.shutDown(0)
+			for _, step := range slices.Concat(test.after, steps{start}) {
+				step(c)
+			}
+			c.start(2)
+			if test.waits {
+				time.Sleep(10 * time.Second)
+				c.awaitReason(2, "must wait for node "+c.nodes[2].meta.NameOf(c.ids[0]))
+				c.start(0)
+			}
+			if got := c.get(key); got != "acknowledged" {
+				t.Errorf("get(%q) = %q, want %q", key, got, "acknowledged")
+			}
+		})
+	}
+}
+
+func TestPowerCut_RemovingTheMissingNodeEndsTheWait(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.EverySec)
+		c.settled(3)
+		c.put("old", "kept")
+		time.Sleep(1100 * time.Millisecond)
+		for i := range c.nodes {
+			c.stop(i)
+		}
+		c.start(0)
+		c.start(1)
+		time.Sleep(10 * time.Second)
+		c.awaitReason(0, "cluster remove "+c.nodes[0].meta.NameOf(c.ids[2])+" --force")
+		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: c.ids[2].String(), Force: true}
+		suite.EventuallySucceeds(t, func() error {
+			_, err := c.nodes[0].Admin(t.Context(), remove.Append(nil))
+			return err
+		})
+		c.add(wal.EverySec)
+		c.settled(3)
+		c.holdEverywhere(map[string]string{"old": "kept"})
+	})
+}
+
+// Release 0.2.0 does not write datadir.PowerFile, and cannot start after this kind of power
+// failure. A node that is upgraded at that point does not know that it has lost entries, so the
+// leader must detect the loss.
+func TestPowerCut_BeforeAnUpgradeIsDetectedByTheLeader(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Never)
+		c.settled(3)
+		// Wait for elections and meta group activity to finish, because they would sync the write.
+		time.Sleep(10 * time.Second)
+		leader, _ := c.nodes[0].leaders.Get(1)
+		follower := (slices.Index(c.ids, leader) + 1) % 3
+		key := c.keyOf(0)
+		c.put(key, "acknowledged")
+		c.holdEverywhere(map[string]string{key: "acknowledged"})
+		disk := c.disks[follower].CrashClone(nil)
+		c.stop(follower)
+		if err := disk.Remove("data/" + datadir.PowerFile); err != nil {
+			t.Fatal(err)
+		}
+		c.setDisk(follower, disk)
+		c.start(follower)
+		c.settled(3)
+		c.holdEverywhere(map[string]string{key: "acknowledged"})
+	})
+}

@@ -1,0 +1,132 @@
+package replicas
+
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+)
+
+// backlog is a memory reservation for entries of one group that have been admitted but not yet
+// applied.
+type backlog struct {
+	bytes int64
+	upTo  uint64 // index of the last entry covered
+}
+
+// AdmitEntries implements raftgroup.Environment.AdmitEntries. It returns how many of the entries
+// that a leader has sent fit in this follower's memory, following the rules of
+// memory.FollowerAdmission. Memory for the admitted writes is reserved until they are applied.
+func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit uint64, delayed bool) int {
+	admission := s.Partitions.Limiter.Follower
+	if !admission.Limited() {
+		return len(entries)
+	}
+	if delayed {
+		// A delayed append may make the entries look uncommitted although the other replicas have
+		// since committed them without regard to this node's memory. If it is dropped, Raft also
+		// rejects the appends behind it, and the leader resends them all with its current commit
+		// index.
+		return 0
+	}
+	st, _ := s.Loop.Host().Status(group)
+	catchingUp := entries[0].GetIndex() <= commit
+	applyLags := st.Applied < st.Commit
+	withinBudget := s.Partitions.Memory.Budget().Available() >= 0
+	if !catchingUp && !applyLags && !admission.Outdated() && withinBudget {
+		return len(entries)
+	}
+	p := s.Partitions.OfGroup(group)
+	for i, e := range entries {
+		isWrite := e.GetType() == raftpb.EntryNormal && len(e.Data) > 0
+		if !isWrite || e.GetIndex() <= st.Commit {
+			continue
+		}
+		growth, sized := s.estimate(p, e.Data)
+		if !growth.Adds {
+			continue
+		}
+		committed := e.GetIndex() <= commit
+		if committed && !sized {
+			return i
+		}
+		var err error
+		if committed {
+			err = admission.AdmitCommitted(growth.Least)
+		} else {
+			err = admission.AdmitUncommitted(applyLags)
+		}
+		if err != nil {
+			return i
+		}
+		// A computed result is usually no larger than its inputs. The factor of 2 allows for the
+		// table's overhead.
+		likely := 2 * max(int64(len(e.Data)), growth.Least, growth.Computed/command.StoreFactor)
+		s.reserve(group, backlog{likely, e.GetIndex()})
+	}
+	return len(entries)
+}
+
+// maxBacklogs limits the number of reservations per group. Beyond that, new reservations are merged
+// into the last one.
+const maxBacklogs = 256
+
+func (s *Supervisor) reserve(group uint32, b backlog) {
+	s.Partitions.Limiter.Follower.Reserve(b.bytes)
+	if s.backlogs == nil {
+		s.backlogs = map[uint32][]backlog{}
+	}
+	queue := s.backlogs[group]
+	if len(queue) < maxBacklogs {
+		s.backlogs[group] = append(queue, b)
+		return
+	}
+	last := &queue[len(queue)-1]
+	last.bytes += b.bytes
+	last.upTo = b.upTo
+}
+
+// estimate returns how much the writes in a log entry would grow a partition. If the partition is
+// busy applying a long entry, its table cannot be consulted. In that case sized is false and only
+// sum.Adds is valid.
+func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command.Growth, sized bool) {
+	if encoded, ok := command.TransactionOf(entry); ok {
+		message, _ := txn.Decode(encoded) // any error is reported when the entry is applied
+		prepare, ok := message.(*txn.Prepare)
+		if !ok {
+			return sum, true
+		}
+		entry = prepare.Body
+	}
+	sized = true
+	for write := range command.Members(entry) {
+		if p.Stalled() { // reading the table would block the loop
+			sum.Adds = sum.Adds || s.Partitions.Commands.Grows(write)
+			sized = false
+			continue
+		}
+		g := s.Estimator.Estimate(p.Table, write, 0)
+		sum.Adds = sum.Adds || g.Adds
+		sum.Least += g.Least
+		sum.Computed += g.Computed
+	}
+	return sum, sized
+}
+
+// releaseBacklogs releases the reservations for entries that have been applied or that Raft has
+// rejected.
+func (s *Supervisor) releaseBacklogs() {
+	for group, queue := range s.backlogs {
+		st, here := s.Loop.Host().Status(group)
+		stopped := !here || st.Halted
+		for len(queue) > 0 && (stopped || st.Applied >= min(queue[0].upTo, st.Commit)) {
+			s.Partitions.Limiter.Follower.Reserve(-queue[0].bytes)
+			queue = queue[1:]
+		}
+		s.backlogs[group] = queue
+		if len(queue) == 0 {
+			delete(s.backlogs, group)
+		}
+	}
+}

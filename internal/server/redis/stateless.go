@@ -1,0 +1,95 @@
+package redis
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/catalog"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// A statelessCall is an invocation of a command that needs neither data nor a connection, such as
+// PING or TIME. The same function can therefore serve it whether it comes directly from a client,
+// from a transaction or from a script.
+type statelessCall struct {
+	request.Command
+	user *auth.User
+	now  time.Time // frozen for the duration of a script
+	// redisCluster is set if the client is connected to the Redis Cluster port.
+	redisCluster bool
+}
+
+// A statelessFunc executes a statelessCall and writes the reply to w.
+type statelessFunc func(s *Service, w *resp.Writer, q statelessCall)
+
+// newStatelessFuncs returns the stateless functions, indexed by Spec.ID, with nil entries for all
+// other commands. Some of these commands, such as WAIT, also have a handler, because they can block
+// or report more when they arrive directly on a connection.
+func newStatelessFuncs(table *command.Table) []statelessFunc {
+	named := map[string]statelessFunc{
+		"ping":     func(_ *Service, w *resp.Writer, q statelessCall) { writePing(w, q.Args) },
+		"echo":     func(_ *Service, w *resp.Writer, q statelessCall) { w.Bulk(q.Args[1]) },
+		"time":     func(_ *Service, w *resp.Writer, q statelessCall) { writeTime(w, q.now) },
+		"unwatch":  func(_ *Service, w *resp.Writer, _ statelessCall) { w.OK() },
+		"lastsave": func(s *Service, w *resp.Writer, _ statelessCall) { w.Int(s.lastSaveUnix()) },
+		// WAIT and WAITAOF cannot query other nodes from here, so they report zero replicas.
+		"wait": func(_ *Service, w *resp.Writer, _ statelessCall) { w.Int(0) },
+		"waitaof": func(s *Service, w *resp.Writer, _ statelessCall) {
+			t, _ := s.Local.Topology()
+			w.List(boolToInt(s.Durability == wire.DurabilityAlways && len(t.Nodes) <= 1), 0)
+		},
+		"info": func(s *Service, w *resp.Writer, q statelessCall) {
+			writeInfo(w, q.Args, infoView{Service: s, asCluster: q.redisCluster}, infoSections(s))
+		},
+		"lolwut": func(s *Service, w *resp.Writer, _ statelessCall) {
+			w.BulkString("VegaDB ver. " + s.Version + "\n")
+		},
+		"memory|stats":  replyMemoryStats,
+		"memory|doctor": replyMemoryDoctor,
+		"cluster|myid":  func(s *Service, w *resp.Writer, _ statelessCall) { w.BulkString(s.MyRedisID()) },
+		"cluster|keyslot": func(_ *Service, w *resp.Writer, q statelessCall) {
+			w.Int(int64(request.SlotOfKey(q.Args[2])))
+		},
+	}
+	for name := range broadcastCommands() {
+		named[name] = func(s *Service, w *resp.Writer, q statelessCall) {
+			s.Broadcast(s.Ctx, w, q.user, q.Spec, q.Args, s.HasProxy())
+		}
+	}
+	all := make([]statelessFunc, table.MaxID()+1)
+	for name, a := range named {
+		all[table.Find(name).ID] = a
+	}
+	for id := range all {
+		switch spec := table.ByID(uint16(id)); {
+		case spec.Tag == command.TagHelp:
+			all[id] = func(_ *Service, w *resp.Writer, _ statelessCall) { catalog.WriteHelp(w, spec.Parent) }
+		case cmp.Or(spec.Parent, spec).Tag == command.TagCommand:
+			all[id] = replyCommand
+		}
+	}
+	return all
+}
+
+// handleStateless is the handler for commands that are implemented only by a statelessFunc.
+func handleStateless(s *frontEnd, cmd call) {
+	// Limit the reply's size, because each name in a COMMAND request adds kilobytes to it.
+	request.BeginLimit(s.out, &s.limit, s.settings().OutputLimit, s.conn.Client())
+	q := statelessCall{
+		Command: request.Command{Spec: cmd.spec, Args: cmd.args},
+		user:    s.conn.Login.User,
+		now:     s.shared.Clock(),
+
+		redisCluster: s.conn.RedisCluster,
+	}
+	s.service.stateless[cmd.spec.ID](s.service, s.out, q)
+	request.EndLimit(s.out, &s.limit)
+}
+
+func replyCommand(s *Service, w *resp.Writer, q statelessCall) {
+	catalog.WriteCommand(s.Commands, w, q.Args)
+}

@@ -1,0 +1,390 @@
+package wal
+
+import (
+	"errors"
+	"hash/crc32"
+	"math/rand"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+)
+
+// tryOpen opens a log that may be corrupt and returns the replayed records. If Open succeeds, it
+// closes the log again.
+func tryOpen(tb testing.TB, fs vfs.FS) (got []Record, err error) {
+	tb.Helper()
+	l, err := Open(small(fs, Always), func(r Record) error { got = append(got, copyOf(r)); return nil })
+	if err == nil {
+		mustClose(tb, l)
+	}
+	return got, err
+}
+
+// The last batch is torn at each possible byte, with either zeros or garbage in place of the
+// missing part. Recovery must discard that batch and keep all earlier ones.
+func TestDamage_TornLastBatchIsDiscarded(t *testing.T) {
+	batches := simpleBatches(5, 60)
+	m := builtLog(t, batches)
+	all := extents(t, m)
+	last := all[len(all)-1]
+	whole := contents(t, m, last.file)[last.start:last.end]
+	want := flat(batches[:4])
+	garbage := rand.New(rand.NewSource(1))
+	for cut := range len(whole) {
+		for _, filled := range []bool{false, true} {
+			c := m.CrashClone(nil)
+			tail := make([]byte, len(whole)-cut)
+			if filled {
+				garbage.Read(tail)
+				tail[0] = ^whole[cut]
+			} else if strings.Trim(string(whole[cut:]), "\x00") == "" {
+				continue // the missing part was all zeros anyway
+			}
+			patch(t, c, last.file, last.start+int64(cut), tail)
+			got, err := tryOpen(t, c)
+			if err != nil {
+				t.Fatalf("Open() with the last batch torn at byte %d (garbage: %v) failed: %v", cut, filled, err)
+			}
+			wantRecords(t, got, want)
+			// New records must follow the last intact batch, and the discarded batch must not
+			// reappear.
+			l, _ := mustOpen(t, small(c, Always))
+			r := rec(9, 1, 20)
+			mustAppend(t, l, r)
+			mustClose(t, l)
+			got, err = tryOpen(t, c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantRecords(t, got, append(append([]Record(nil), want...), *r))
+		}
+	}
+}
+
+// A single flipped bit in the header, or in a batch that is followed by valid batches, must make
+// Open fail with the location of the corruption and leave the log unchanged.
+func TestDamage_EveryFlippedBitIsDetectedAndLocated(t *testing.T) {
+	m := builtLog(t, simpleBatches(7, 20))
+	all := extents(t, m)
+	before := tree(t, m)
+	positions := map[int64]extent{}
+	for off := int64(0); off < headerBytes; off++ {
+		if off < 64 || off%16 == 0 || off >= headerOffChecksum { // only sample the header's unused bytes
+			positions[off] = extent{file: all[0].file, start: 0}
+		}
+	}
+	for _, e := range all[:len(all)-1] {
+		for off := e.start; off < e.end; off++ {
+			positions[off] = e
+		}
+	}
+	file := contents(t, m, all[0].file)
+	for off, e := range positions {
+		for bit := range 8 {
+			old := patch(t, m, e.file, off, []byte{file[off] ^ 1<<bit})
+			_, err := tryOpen(t, m)
+			var bad *CorruptError
+			if !errors.Is(err, ErrCorrupt) || !errors.As(err, &bad) {
+				t.Fatalf("Open() with bit %d of byte %d flipped = %v, want ErrCorrupt", bit, off, err)
+			}
+			if bad.File != e.file || bad.Offset != e.start {
+				t.Fatalf("Open() with bit %d of byte %d flipped reported %s offset %d, want %s offset %d",
+					bit, off, bad.File, bad.Offset, e.file, e.start)
+			}
+			patch(t, m, e.file, off, old)
+		}
+	}
+	if tree(t, m) != before {
+		t.Fatal("Open() modified a corrupt log")
+	}
+}
+
+func TestDamage_IsLocatedInAnySegment(t *testing.T) {
+	m := builtLog(t, simpleBatches(60, 900))
+	all := extents(t, m)
+	if all[0].file == all[len(all)-1].file {
+		t.Fatal("the log fits in one segment, but the test needs several")
+	}
+	rng := rand.New(rand.NewSource(2))
+	for i, e := range all[:len(all)-1] {
+		off := e.start + rng.Int63n(e.end-e.start)
+		c := m.CrashClone(nil)
+		old := patch(t, c, e.file, off, []byte{0})
+		patch(t, c, e.file, off, []byte{old[0] ^ 0x40})
+		_, err := tryOpen(t, c)
+		var bad *CorruptError
+		if !errors.As(err, &bad) || bad.File != e.file || bad.Offset != e.start {
+			t.Fatalf("Open() with batch %d corrupted = %v, want corruption in %s at offset %d",
+				i, err, e.file, e.start)
+		}
+	}
+}
+
+func TestDamage_InLastBatchIsDetectedAfterRestart(t *testing.T) {
+	m := builtLog(t, simpleBatches(3, 60))
+	all := extents(t, m)
+	l, _ := mustOpen(t, small(m, Always)) // writes a sync mark that confirms the last batch
+	c := m.CrashClone(nil)
+	mustClose(t, l)
+	patch(t, c, all[2].file, all[2].start+40, []byte("damage"))
+	if _, err := tryOpen(t, c); !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("Open() = %v, want ErrCorrupt", err)
+	}
+}
+
+func TestDamage_InLastBatchIsDetectedAfterClose(t *testing.T) {
+	m := vfs.NewMem()
+	l, _ := mustOpen(t, small(m, EverySec))
+	mustAppend(t, l, rec(1, 1, 100))
+	mustAppend(t, l, rec(1, 2, 100))
+	mustClose(t, l)
+	e := extents(t, m)[0]
+	patch(t, m, e.file, e.start+40, []byte("damage"))
+	if _, err := tryOpen(t, m); !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("Open() = %v, want ErrCorrupt because Close confirmed that the batch was durable", err)
+	}
+}
+
+// This test simulates misdirected writes by copying one disk block over another. Open must report
+// corruption unless the overwritten block is part of the last batch, where it looks like a torn
+// write.
+func TestDamage_MisplacedBlockIsDetected(t *testing.T) {
+	const block = 512
+	batches := simpleBatches(60, 900)
+	m := builtLog(t, batches)
+	all := extents(t, m)
+	last := all[len(all)-1]
+	want := flat(batches)
+	rng := rand.New(rand.NewSource(3))
+	place := func() (string, int64) {
+		e := all[rng.Intn(len(all))]
+		return e.file, e.start / block * block
+	}
+	for range 300 {
+		from, fromOff := place()
+		to, toOff := place()
+		moved := contents(t, m, from)[fromOff : fromOff+block]
+		if string(moved) == string(contents(t, m, to)[toOff:toOff+block]) {
+			continue
+		}
+		c := m.CrashClone(nil)
+		patch(t, c, to, toOff, moved)
+		got, err := tryOpen(t, c)
+		if err == nil && (to != last.file || toOff+block <= last.start) {
+			t.Fatalf("Open() succeeded with the block at offset %d of %s copied to offset %d of %s, "+
+				"want ErrCorrupt", fromOff, from, toOff, to)
+		}
+		if err == nil {
+			wantRecords(t, got, want[:len(got)]) // only the end of the log may be missing
+		} else if !errors.Is(err, ErrCorrupt) {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestDamage_BatchCopiedPastTheEndIsNotReplayed(t *testing.T) {
+	batches := simpleBatches(4, 60)
+	m := builtLog(t, batches)
+	all := extents(t, m)
+	e := all[1]
+	end := all[3].end
+	patch(t, m, e.file, end, contents(t, m, e.file)[e.start:e.end])
+	got, err := tryOpen(t, m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantRecords(t, got, flat(batches))
+}
+
+func TestDamage_MisplacedSegmentIsDetected(t *testing.T) {
+	m := builtLog(t, simpleBatches(60, 900))
+	one := segmentName(testDir, 1)
+	two := segmentName(testDir, 2)
+	patch(t, m, two, 0, contents(t, m, one))
+	_, err := tryOpen(t, m)
+	var bad *CorruptError
+	if !errors.As(err, &bad) || bad.File != two || bad.Offset != 0 {
+		t.Fatalf("Open() = %v, want corruption in the header of %s", err, two)
+	}
+}
+
+func TestDamage_MissingSegmentIsDetected(t *testing.T) {
+	m := builtLog(t, simpleBatches(60, 900))
+	two := segmentName(testDir, 2)
+	if err := m.Remove(two); err != nil {
+		t.Fatal(err)
+	}
+	_, err := tryOpen(t, m)
+	var bad *CorruptError
+	if !errors.As(err, &bad) || bad.File != two {
+		t.Fatalf("Open() = %v, want a CorruptError for %s", err, two)
+	}
+}
+
+func TestDamage_LostFirstBatchAfterTruncationIsDetected(t *testing.T) {
+	m := builtLog(t, simpleBatches(60, 900))
+	for _, e := range extents(t, m) {
+		if e.file == segmentName(testDir, 1) {
+			continue
+		}
+		// Erase every batch outside the first segment. That segment is removed below, as if by
+		// truncation.
+		patch(t, m, e.file, e.start, make([]byte, e.end-e.start))
+	}
+	if err := m.Remove(segmentName(testDir, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := tryOpen(t, m); !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("Open() = %v, want ErrCorrupt because the first batch after a truncation must be durable", err)
+	}
+}
+
+func TestDamage_UnknownVersionIsNotReportedAsCorruption(t *testing.T) {
+	m := builtLog(t, simpleBatches(3, 60))
+	name := segmentName(testDir, 1)
+	h := contents(t, m, name)[:headerBytes]
+	le.PutUint32(h[headerOffVersion:], 7)
+	le.PutUint32(h[headerOffChecksum:], checksumOf(h))
+	patch(t, m, name, 0, h)
+	_, err := tryOpen(t, m)
+	if !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 7") {
+		t.Fatalf("Open() = %v, want ErrVersion mentioning version 7", err)
+	}
+	if _, err := Check(m, testDir); !errors.Is(err, ErrVersion) {
+		t.Fatalf("Check() = %v, want ErrVersion", err)
+	}
+	if _, err := Repair(m, testDir, false); !errors.Is(err, ErrVersion) {
+		t.Fatalf("Repair() = %v, want ErrVersion", err)
+	}
+}
+
+func TestDamage_OpenRemovesOnlyItsOwnTemporaryFiles(t *testing.T) {
+	batches := simpleBatches(3, 60)
+	m := builtLog(t, batches)
+	for _, base := range []string{"0000000000000009.wal.tmp", "notes.txt", "1.wal", "0000000000000001.wal.4096.cut"} {
+		f, err := m.Create(testDir + "/" + base)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Close()
+	}
+	got, err := tryOpen(t, m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantRecords(t, got, flat(batches))
+	names, _ := m.List(testDir)
+	if s := strings.Join(names, " "); strings.Contains(s, ".tmp") || !strings.Contains(s, "notes.txt") || !strings.Contains(s, ".cut") {
+		t.Fatalf("files after Open: %s; want the .tmp file removed, and notes.txt and the .cut file kept", s)
+	}
+}
+
+// After Repair, a corrupt log must open again and replay everything before the corruption. The rest
+// must be moved aside rather than deleted, and a dry run must list the same actions without
+// performing them.
+func TestRepair_KeepsIntactPrefixAndMovesTheRestAside(t *testing.T) {
+	batches := simpleBatches(60, 900)
+	m := builtLog(t, batches)
+	all := extents(t, m)
+	rng := rand.New(rand.NewSource(4))
+	for i := range 40 {
+		c := m.CrashClone(nil)
+		n := rng.Intn(len(all) - 1)
+		wantFirst := n // number of batches that should survive
+		switch e := all[n]; i % 4 {
+		default:
+			patch(t, c, e.file, e.start+rng.Int63n(20), []byte{0xFF, 0xFE, 0xFD})
+		case 1: // a corrupt header invalidates the whole segment
+			patch(t, c, e.file, 100, []byte{1})
+			for wantFirst > 0 && all[wantFirst-1].file == e.file {
+				wantFirst--
+			}
+		case 2: // a missing segment invalidates all later ones
+			if e.file == all[len(all)-1].file || e.file == all[0].file {
+				continue
+			}
+			if err := c.Remove(e.file); err != nil {
+				t.Fatal(err)
+			}
+			for wantFirst > 0 && all[wantFirst-1].file == e.file {
+				wantFirst--
+			}
+		}
+		before := tree(t, c)
+		rep, err := Check(c, testDir)
+		if err != nil || rep.Corruption == nil {
+			t.Fatalf("Check() returned error %v and corruption %v, want no error and a corruption", err, rep.Corruption)
+		}
+		dry, err := Repair(c, testDir, true)
+		if err != nil || len(dry.Actions) == 0 || tree(t, c) != before {
+			t.Fatalf("dry run: error = %v, actions = %v, files changed = %v; want no error, some "+
+				"actions and no changes", err, dry.Actions, tree(t, c) != before)
+		}
+		done, err := Repair(c, testDir, false)
+		if err != nil || strings.Join(done.Actions, ";") != strings.Join(dry.Actions, ";") {
+			t.Fatalf("Repair() returned error %v and actions %v, want the dry run's actions %v",
+				err, done.Actions, dry.Actions)
+		}
+		got, err := tryOpen(t, c.CrashClone(nil))
+		if err != nil {
+			t.Fatalf("Open() after repairing %v failed: %v", rep.Corruption, err)
+		}
+		wantRecords(t, got, flat(batches[:wantFirst]))
+		names, _ := c.List(testDir)
+		if !strings.Contains(strings.Join(names, " "), cutSuffix) {
+			t.Fatalf("files after Repair = %v, want at least one .cut file", names)
+		}
+	}
+}
+
+func TestCheck_IntactLogPassesAndNeedsNoRepair(t *testing.T) {
+	batches := simpleBatches(30, 900)
+	m := builtLog(t, batches)
+	before := tree(t, m)
+	rep, err := Check(m, testDir)
+	if err != nil || rep.Corruption != nil || rep.TornBytes != 0 || rep.Batches != 30 || rep.Records != uint64(len(flat(batches))) {
+		t.Fatalf("Check() = %+v, %v, want an intact log with 30 batches and all records", rep, err)
+	}
+	rep, err = Repair(m, testDir, false)
+	if err != nil || len(rep.Actions) != 0 || tree(t, m) != before {
+		t.Fatalf("Repair() of an intact log = %v, %v, want no actions, no error and no changes", rep.Actions, err)
+	}
+}
+
+// If a crash interrupts Repair at any point, a second Repair must be able to finish the job.
+func TestRepair_SurvivesACrashAtEveryStep(t *testing.T) {
+	batches := simpleBatches(60, 900)
+	m := builtLog(t, batches)
+	all := extents(t, m)
+	patch(t, m, all[10].file, all[10].start+30, []byte("damage"))
+	f, err := m.OpenReadWrite(all[10].file)
+	if err != nil || f.Sync() != nil {
+		t.Fatal(err)
+	}
+	f.Close()
+	var at []*vfs.Mem
+	rng := rand.New(rand.NewSource(5))
+	work := m.CrashClone(nil)
+	fs := vfs.Inject(work, func(op vfs.Op) error {
+		if op.Kind.Changes() {
+			at = append(at, work.CrashClone(nil), work.CrashClone(rng), work.CrashClone(rng))
+		}
+		return nil
+	})
+	if _, err := Repair(fs, testDir, false); err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range at {
+		if _, err := Repair(c, testDir, false); err != nil {
+			t.Fatalf("Repair() after crash %d failed: %v", i, err)
+		}
+		got, err := tryOpen(t, c)
+		if err != nil {
+			t.Fatalf("Open() after crash %d and a second Repair failed: %v", i, err)
+		}
+		wantRecords(t, got, flat(batches[:10]))
+	}
+}
+
+func checksumOf(header []byte) uint32 { return crc32.Checksum(header[:headerOffChecksum], castagnoli) }

@@ -1,0 +1,158 @@
+//go:build faketime
+
+package world
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// A scenarioClient executes the steps that a scenario specifies for one client.
+type scenarioClient struct {
+	s        *scenarioRun
+	index    int
+	address  string
+	client   *client.Client
+	versions map[string]uint64 // the last version seen for each key
+
+	step    Step               // the current step
+	attempt *Request           // the latest attempt of the current step, or nil
+	reply   *Response          // the latest response that a node has sent
+	giveUp  context.CancelFunc // cancels the current step
+}
+
+func newScenarioClient(ctx context.Context, s *scenarioRun, index int) (p *scenarioClient, err error) {
+	p = &scenarioClient{s: s, index: index, address: fmt.Sprintf("10.0.1.%d", index+1), versions: map[string]uint64{}}
+	p.client, err = client.Open(ctx, client.Options{
+		Addresses: s.w.addresses(clientPort),
+		Dial:      s.w.net.Start(p.address).DialContext,
+		Observer:  p,
+		Timeout:   -1,
+	})
+	return p, err
+}
+
+// Begin implements client.Observer. It does nothing: a scenarioClient is an observer only because
+// the client calls FirstAddress on its observer.
+func (p *scenarioClient) Begin(context.Context, string, string) func(client.Outcome) { return nil }
+
+// FirstAddress returns the address to use for the first attempt of the current step, or "" to let
+// the client choose.
+func (p *scenarioClient) FirstAddress() string {
+	if m := p.s.machines(p.step.Node); m != nil && p.attempt == nil {
+		return m[0].at(clientPort)
+	}
+	return ""
+}
+
+// run executes the client's steps. If it fails to acquire a lock, it skips the remaining steps.
+func (p *scenarioClient) run() {
+	for _, st := range p.s.Script(p.index) {
+		time.Sleep(p.s.until(st.AtMs))
+		if p.s.until(p.s.EndMs) <= 0 {
+			return
+		}
+		p.step = st
+		op := p.operation()
+		p.s.w.observer.add(FirstClient+p.index, Call(op))
+		op.Reply = p.execute(op)
+		p.s.w.observer.add(FirstClient+p.index, Return(op))
+		p.step = (Step{})
+		p.attempt = nil
+		if st.Do == "lock" && !op.Found {
+			return
+		}
+		if op.Outcome == history.OK {
+			p.versions[op.Key] = op.Version
+		}
+	}
+}
+
+func (p *scenarioClient) operation() history.Op {
+	st := &p.step
+	op := history.Op{Client: p.index, Key: st.Key}
+	switch st.Do {
+	case "get":
+		op.Kind = history.Get
+		op.Level = st.Level
+		if st.Level == history.Bounded {
+			op.MaxAge = milliseconds(cmp.Or(st.AgeMs, 1000))
+		}
+	case "put":
+		op.Kind = history.Put
+		op.Value = st.Value
+	case "delete":
+		op.Kind = history.Delete
+	case "incr":
+		op.Kind = history.Increment
+		op.Delta = 1
+	case "transfer", "balances":
+		op.Kind = history.Do
+	case "swap", "lock":
+		op.Kind = history.CompareAndPut
+		op.Value = st.Value
+		op.Expect = p.versions[st.Key]
+	}
+	return op
+}
+
+func (p *scenarioClient) execute(op history.Op) history.Reply {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	p.giveUp = cancel
+	store := checker.Store(p.client)
+	switch {
+	case p.step.usesAccounts():
+		return p.useAccounts(ctx)
+	case p.step.Do == "lock":
+		return p.lock(ctx)
+	case p.s.isLock(op.Key): // not recorded, because package history does not model expiry
+		return store.Do(ctx, op)
+	}
+	call := p.s.w.rec.Begin(op)
+	reply := store.Do(ctx, op)
+	call.End(reply)
+	return reply
+}
+
+func (s *scenarioRun) isLock(key string) bool {
+	return slices.ContainsFunc(slices.Concat(s.Clients...), func(st Step) bool {
+		return st.Do == "lock" && st.Key == key
+	})
+}
+
+func (p *scenarioClient) lock(ctx context.Context) history.Reply {
+	version, err := p.client.Put(ctx, p.step.Key, []byte(p.step.Value),
+		client.IfAbsent(), client.WithTTL(milliseconds(cmp.Or(p.step.TTLMs, 1000))))
+	if err != nil && !errors.Is(err, client.ErrAlreadyExists) {
+		return history.Reply{Outcome: history.Unknown}
+	}
+	return history.Reply{Outcome: history.OK, Found: err == nil, Version: version}
+}
+
+// requestSent is called whenever the client sends an attempt. If no reply arrives within
+// [ClientTimeout], it resets the connection, as a proxy with a timeout would. The client library
+// then decides whether to retry.
+func (p *scenarioClient) requestSent(r *Request) {
+	p.attempt = r
+	time.AfterFunc(ClientTimeout, func() {
+		answered := p.reply != nil && p.reply.Request == r && p.reply.Arrived != 0
+		if p.attempt != r || answered {
+			return
+		}
+		w := p.s.w
+		w.observer.add(FirstClient+p.index, Timeout(r.To))
+		if p.s.NoRetry && !p.step.Reads() {
+			p.giveUp()
+		}
+		w.net.Reset(p.address, w.machines[r.To-1].address)
+	})
+}

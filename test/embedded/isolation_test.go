@@ -1,0 +1,329 @@
+//go:build integration || long
+
+package embedded
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/testnet"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// leaderOfB returns the index of the node that leads the first partition, which contains the key b.
+func (m *machines) leaderOfB() int {
+	v := status.New(m.status(0))
+	name := v.Name(v.Status.Partitions[0].Leader)
+	return int(name[len("db")] - '1')
+}
+
+// setLinksOf changes the network paths between host and all other nodes, and resets their
+// connections.
+func (m *machines) setLinksOf(host string, outgoing, incoming simnet.Path) {
+	for i := range m.nodes {
+		if other := hostOf(i); other != host {
+			m.network.SetPath(host, other, outgoing)
+			m.network.SetPath(other, host, incoming)
+			m.network.Reset(host, other)
+		}
+	}
+}
+
+// hangingDisk returns a file system on which syncing the log blocks while hangs is set.
+func hangingDisk(hangs *atomic.Bool) vfs.FS {
+	return vfs.Inject(vfs.OS(), func(op vfs.Op) error {
+		for op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") && hangs.Load() {
+			time.Sleep(100 * time.Millisecond)
+		}
+		return nil
+	})
+}
+
+// withoutProbes disables a node's probes, so that it behaves as if it could always reach the leader
+// of some other group and never considers itself isolated.
+func withoutProbes(t *testing.T) func(*vegadb.Config) {
+	return func(c *vegadb.Config) {
+		c.Machine = &node.Machine{Network: testnet.Of(t), Adjust: func(o *node.Options) { o.Cluster.NoProbes = true }}
+	}
+}
+
+func wantUnready(t *testing.T, state stats.State, reason string) {
+	t.Helper()
+	if state.Ready || !strings.Contains(state.Reason+state.What, reason) {
+		t.Errorf("state = %+v, want unready with the reason %q", state, reason)
+	}
+}
+
+func wantReadyFor(t *testing.T, d time.Duration, states ...func() stats.State) {
+	t.Helper()
+	for start := time.Now(); time.Since(start) < d; time.Sleep(100 * time.Millisecond) {
+		for i, get := range states {
+			if state := get(); !state.Ready {
+				t.Fatalf("after %v, the state of server %d is %+v, want ready", time.Since(start), i, state)
+			}
+		}
+	}
+}
+
+// wantClientsToFailOver opens many kinds of connections to a server and then calls cut to isolate
+// it. The server must close every connection, so that its clients move to another server. It may
+// leave a pipeline without replies only if the client can safely resend that pipeline.
+func wantClientsToFailOver(t *testing.T, address string, cut func()) {
+	t.Helper()
+	silent := map[string]*resptest.Client{
+		"a subscriber": resptest.Dial(t, address, "SUBSCRIBE __keyevent@0__:expired"),
+	}
+	type pipeline struct {
+		*resptest.Client
+		replies int
+		// hasEffect is true if the pipeline is certain to have taken effect. Otherwise, the outcome
+		// depends on whether a leader received the write.
+		hasEffect bool
+	}
+	replying := map[string]pipeline{"EXEC": {resptest.Dial(t, address, "WATCH b", "MULTI", "SET b 2"), 1, false}}
+	send := func(hasEffect bool, commands ...string) {
+		c := resptest.Dial(t, address)
+		c.SendAll(commands...)
+		replying[strings.Join(commands, "; ")] = pipeline{c, len(commands), hasEffect}
+	}
+	if address != routerAddr {
+		silent["a blocked client"] = resptest.Dial(t, address, "INCR {b}count")
+		silent["a blocked client"].Send("BLPOP {b}jobs 0")
+		send(true, "INCR {b}count", "BLPOP {b}jobs 0", "PING")
+	}
+	send(true, "INCR {b}count", "WAIT 5 0")
+	worker := resptest.Dial(t, address, "BRPOP jobs 0.1")
+	silent["an idle worker"] = worker
+	time.Sleep(time.Second)
+	cut()
+	start := time.Now()
+	// Wait briefly, so that an isolated leader still holds its lease. The clock is simulated.
+	time.Sleep(200 * time.Millisecond)
+	replying["EXEC"].Send("EXEC")
+	worker.Send("BRPOP jobs 1")
+	for _, command := range []string{"GET a", "GET b", "MGET a b", "DBSIZE", "SCAN 0", "PUBSUB NUMSUB news"} {
+		c := resptest.Dial(t, address)
+		c.SendAll("PING", command, "NO-SUCH-COMMAND", "PING")
+		c.WantNext("+PONG")
+		silent[command] = c
+	}
+	for _, command := range []string{
+		"SET a 2", "MSET a 2 b 2", "BRPOP jobs 1", `EVAL "return redis.call('incr', KEYS[1])" 1 b`,
+	} {
+		send(false, command, "NO-SUCH-COMMAND", "PING")
+	}
+	send(true, "INCR b", "INCR b", "GET b", "PING")
+	for name, c := range silent {
+		if reply := c.Receive(); !resptest.Lost(reply) {
+			t.Errorf("%s received %q, want the connection to be closed", name, reply)
+		}
+	}
+	for name, c := range replying {
+		var replies []string
+		for reply := c.Receive(); !resptest.Lost(reply); reply = c.Receive() {
+			replies = append(replies, reply)
+		}
+		if len(replies) != c.replies && (c.hasEffect || len(replies) > 0) {
+			t.Errorf("%s received %q before the connection was closed, want %d replies", name, replies, c.replies)
+		}
+	}
+	if took := time.Since(start); took > 12*time.Second {
+		t.Errorf("the last connection was closed after %v, want at most 12s", took)
+	}
+
+	c := resptest.Dial(t, address)
+	c.Want(resptest.NilArray, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
+	c.Want([]any{}, "SENTINEL MASTERS")
+	c.Want("-ERR No such master...", "SENTINEL MASTER mymaster")
+}
+
+func TestCutOff_NodeIsUnreadyAndDisconnectsItsClients(t *testing.T) {
+	firewall := simnet.Path{Latency: workingLink.Latency, NoDial: true}
+	for name, c := range map[string]struct{ outgoing, incoming simnet.Path }{
+		"all packets":          {simnet.Path{Cut: true}, simnet.Path{Cut: true}},
+		"outgoing connections": {firewall, workingLink},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				m.form()
+				m.placeLeaders("spread") // so that DBSIZE needs another node
+				sick := m.leaderOfB()
+				idle := resptest.Dial(t, addrOf(sick), "SET b 1", "VEGA CONSISTENCY local")
+				wantClientsToFailOver(t, addrOf(sick), func() { m.setLinksOf(hostOf(sick), c.outgoing, c.incoming) })
+				wantReadyFor(t, 6*time.Second, m.nodes[(sick+1)%3].State, m.nodes[(sick+2)%3].State)
+				wantUnready(t, m.nodes[sick].State(), "cut off")
+				resptest.Dial(t, addrOf(sick), "CLIENT SETINFO LIB-NAME vega-client").Want("-...", "GET b")
+				idle.Want("1", "GET b")
+				idle.Want("-WRONGTYPE...", "LLEN b")
+				idle.Want("-NOQUORUM 1 usable...", "SENTINEL CKQUORUM mymaster")
+				idle.Want(resptest.Contains("cut off"), "INFO")
+				idle.Want("-CLUSTERDOWN...", "ACL SETUSER someone")
+
+				m.setLinksOf(hostOf(sick), workingLink, workingLink)
+				m.awaitReady(sick)
+				idle.Want("+OK", "SET b 3")
+			})
+		})
+	}
+}
+
+func TestCutOff_WriteWithAnUnknownOutcomeGetsItsError(t *testing.T) {
+	for name, distanceFromLeader := range map[string]int{"leader": 0, "follower": 1} {
+		t.Run(name, func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				m.form()
+				sick := (m.leaderOfB() + distanceFromLeader) % 3
+				resptest.Dial(t, addrOf(sick), "RPUSH {b}jobs 1", "LLEN {b}jobs")
+				time.Sleep(time.Second)
+				clients := map[string]*resptest.Client{}
+				for _, command := range []string{"INCR b", "BRPOP {b}jobs 1", "BRPOP {b}empty 1"} {
+					clients[command] = resptest.Dial(t, addrOf(sick), "GET b")
+				}
+				for i := range m.nodes {
+					// The connections stay open, so the node cannot tell which of its messages
+					// arrived.
+					if i != sick {
+						m.setLink(hostOf(sick), hostOf(i), simnet.Path{Cut: true})
+					}
+				}
+				for command, c := range clients {
+					c.Send(command)
+				}
+				for command, c := range clients {
+					if command != "BRPOP {b}empty 1" {
+						c.WantNext(resptest.Contains("may or may not have taken effect"))
+					}
+					c.WantClosed()
+				}
+			})
+		})
+	}
+}
+
+func TestCutOff_RouterDisconnectsItsClients(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		router := m.startRouter()
+		cut := simnet.Path{Cut: true}
+		wantClientsToFailOver(t, routerAddr, func() { m.setLinksOf(routerHost, cut, cut) })
+		wantUnready(t, router.State(), "")
+		m.setLinksOf(routerHost, workingLink, workingLink)
+		suite.Eventually(t, "the router is ready again", func() bool { return router.State().Ready })
+
+		m.kill(0)
+		m.kill(1)
+		time.Sleep(15 * time.Second)
+		wantUnready(t, router.State(), "") // the reason depends on which leaders it has cached
+	})
+}
+
+func TestReady_OtherServersStayReadyWhenOneIsUnreachable(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		router := m.startRouter()
+		for round := range 6 {
+			sick := round % 3
+			others := []string{hostOf((sick + 1) % 3), hostOf((sick + 2) % 3)}
+			// In the later rounds, the router stays connected and still receives the isolated
+			// node's view of the cluster.
+			if round < 3 {
+				others = append(others, routerHost)
+			}
+			for _, host := range others {
+				m.setLink(hostOf(sick), host, simnet.Path{Cut: true})
+			}
+			wantReadyFor(t, 12*time.Second, m.nodes[(sick+1)%3].State, m.nodes[(sick+2)%3].State, router.State)
+			resptest.Dial(t, routerAddr, "MSET a 1 b 1")
+			for _, host := range others {
+				m.setLink(hostOf(sick), host, workingLink)
+			}
+			time.Sleep(10 * time.Second)
+		}
+	})
+}
+
+func TestReady_OneWorkingPartitionIsEnoughWithoutTheMetaGroup(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) { c.Replicas = 1 }
+		m.form()
+		survivor := m.leaderOfB()
+		m.kill((survivor + 1) % 3)
+		m.kill((survivor + 2) % 3)
+		wantReadyFor(t, 15*time.Second, m.nodes[survivor].State)
+		c := resptest.Dial(t, addrOf(survivor))
+		c.Want("-CLUSTERDOWN...", "SET a 1")
+		c.Want("+OK", "SET b 1")
+		c.Want("-NOSCRIPT...", "EVALSHA", strings.Repeat("0", 40), 1, "b")
+
+		m.kill(survivor)
+		if err := m.launch(survivor); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		wantUnready(t, m.nodes[survivor].State(), "needs a majority of the meta group")
+	})
+}
+
+func TestHungDisk_LeaderRepliesInTimeAndBecomesUnready(t *testing.T) {
+	for _, policy := range []string{"always", "everysec"} {
+		t.Run(policy, func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				var hangs [3]atomic.Bool
+				m.adjust = func(i int, c *vegadb.Config) {
+					c.Fsync = policy
+					c.Machine.FS = hangingDisk(&hangs[i])
+				}
+				m.form()
+				sick := m.leaderOfB()
+				hangs[sick].Store(true)
+				defer hangs[sick].Store(false)
+				c := resptest.Dial(t, addrOf(sick))
+				for i := range 10 {
+					c.Want(i+1, "INCR b") // the write that hits the hang is retried on the new leader
+					time.Sleep(time.Second)
+				}
+				c.SendAll("GET b", "INCR b", "PUBLISH news 1")
+				c.WantNext("10", 11, 0)
+				wantUnready(t, m.nodes[sick].State(), "disk has not answered")
+				if line := m.health(sick); !strings.HasPrefix(line, "degraded") {
+					t.Errorf("status reported by the node with the hung disk = %q, want degraded", line)
+				}
+				hangs[sick].Store(false)
+				m.awaitReady(sick)
+			})
+		})
+	}
+}
+
+func TestHungDisk_StandaloneNodeIsUnready(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		var hangs atomic.Bool
+		m.adjust = func(_ int, c *vegadb.Config) {
+			c.PeerAddr = "none"
+			c.Join = ""
+			c.Fsync = "everysec"
+			c.Machine.FS = hangingDisk(&hangs)
+		}
+		if err := m.launch(0); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitReady(0)
+		hangs.Store(true)
+		defer hangs.Store(false)
+		resptest.Dial(t, addrOf(0), "SET a 1")
+		wantReadyFor(t, 4*time.Second, m.nodes[0].State)
+		time.Sleep(3 * time.Second)
+		wantUnready(t, m.nodes[0].State(), "disk has not answered")
+		hangs.Store(false)
+		m.awaitReady(0)
+	})
+}

@@ -1,0 +1,101 @@
+//go:build unix && (integration || long)
+
+package faults
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// withVersion returns a binary file with the format version at offset at replaced, and the header
+// checksum at offset sumAt updated to match.
+func withVersion(text string, at, sumAt int, version uint32) string {
+	b := []byte(text)
+	binary.LittleEndian.PutUint32(b[at:], version)
+	binary.LittleEndian.PutUint32(b[sumAt:], crc32.Checksum(b[:sumAt], castagnoli))
+	return string(b)
+}
+
+// replaceInFile returns a text file with the first occurrence of old replaced, and the checksum
+// line updated to match.
+func replaceInFile(text, old, fresh string) string {
+	body, _, _ := strings.Cut(strings.Replace(text, old, fresh, 1), "crc32c ")
+	return fmt.Sprintf("%scrc32c %08x\n", body, crc32.Checksum([]byte(body), castagnoli))
+}
+
+// appendRecord uses package wal to append a well-formed record to the log of a stopped server.
+func appendRecord(t *testing.T, n *clustertest.Node, payload string) {
+	t.Helper()
+	var last wal.Record
+	l, err := wal.Open(wal.Options{FS: vfs.OS(), Dir: filepath.Join(n.DataDir, "log"),
+		SegmentBytes: 4 << 20, MaxRecordBytes: 1 << 20}, func(r wal.Record) error {
+		if r.Group > 0 {
+			last = r
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	last.Index++
+	last.Payload = []byte(payload)
+	if _, err := l.Append(&last); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Each kind of file in turn is made to look as if a newer version had written it. The server must
+// fail to start, explain why, and leave the directory unchanged.
+func TestFormat_ServerRejectsFilesFromANewerVersion(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{})
+	n := c.Node(1)
+	all := snapshotRounds(t, c, 1, 100)
+	n.Kill()
+	whole := readFiles(t, n.DataDir)
+	snap := whole.newest()[0]
+	for what, later := range map[string]struct {
+		file, text, says string
+	}{
+		"the manifest":    {"VEGA", replaceInFile(whole["VEGA"], "vega-directory 1", "vega-directory 99"), "newer format"},
+		"the FLOORS file": {"FLOORS", replaceInFile(whole["FLOORS"], "vegadb-floors 1", "vegadb-floors 99"), "newer format"},
+		"a log segment":   {firstSegment, withVersion(whole[firstSegment], 8, 4092, 99), "version 99"},
+		"a snapshot":      {snap, withVersion(whole[snap], 8, 124, 99), "version 99"},
+		"a log entry":     {"", "\xee from a later version, long enough for a header", "index "},
+	} {
+		t.Log(what)
+		if later.file != "" {
+			whole.with(later.file, later.text).write(t, n.DataDir)
+		} else {
+			whole.write(t, n.DataDir)
+			appendRecord(t, n, later.text)
+			// The first startup writes a mark at the end of the log that it opened. Let that happen
+			// before checking that the files stay unchanged.
+			if err := n.Launch(); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := n.ExpectExit(within(t)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		checkStartupFails(t, n, later.says)
+	}
+	whole.write(t, n.DataDir)
+	if err := n.Start(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	checkValues(t, n, all)
+}
