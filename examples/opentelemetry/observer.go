@@ -38,32 +38,32 @@ func New(traces trace.TracerProvider, metrics metric.MeterProvider) (*Observer, 
 
 // Begin implements client.Observer. It does not report keys, because they can contain personal data.
 func (o *Observer) Begin(ctx context.Context, operation, _ string) func(client.Outcome) {
-	what := []attribute.KeyValue{
+	attrs := []attribute.KeyValue{
 		attribute.String("db.system.name", "vegadb"), attribute.String("db.operation.name", operation),
 	}
 	began := time.Now()
-	ctx, span := o.tracer.Start(ctx, operation, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(what...))
+	ctx, span := o.tracer.Start(ctx, operation, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(attrs...))
 	return func(outcome client.Outcome) {
-		what = append(what, attribute.String("server.address", outcome.Node))
+		attrs = append(attrs, attribute.String("server.address", outcome.Node))
 		if err := new(client.Error); errors.As(outcome.Err, &err) {
-			what = append(what, attribute.String("error.type", err.Status.String()))
+			attrs = append(attrs, attribute.String("error.type", err.Status.String()))
 			if !expected(err) {
 				span.SetStatus(codes.Error, err.Status.String())
 			}
 		}
-		span.SetAttributes(what...)
+		span.SetAttributes(attrs...)
 		span.End()
-		o.duration.Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(what...))
+		o.duration.Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(attrs...))
 	}
 }
 
 // expected reports whether err is a normal outcome, such as a missing key, that should not mark the
 // span as failed.
 func expected(err error) bool {
-	for _, answer := range []error{
+	for _, target := range []error{
 		client.ErrNotFound, client.ErrAlreadyExists, client.ErrConditionFailed, client.ErrVersionMismatch,
 	} {
-		if errors.Is(err, answer) {
+		if errors.Is(err, target) {
 			return true
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 // Each request must produce a span in the caller's trace. A missing key does not mark its span as
 // failed, but a type error does.
-func TestObserver_EachRequestIsASpanOfItsCaller(t *testing.T) {
+func TestObserver_RecordsSpansInTheCallersTrace(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	metrics := metric.NewManualReader()
 	traces := trace.NewTracerProvider(trace.WithSpanProcessor(spans))

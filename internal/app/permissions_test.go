@@ -529,9 +529,9 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 			changes := leastRole(spec) > reads && !slices.Contains(inspecting, spec.Name)
 			for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),
 				append([]string{"VEGA", "AS", "rules", "3", "app", "-", authtest.Writer("")}, inScript(args)...)} {
-				refusal := "the console only reads"
+				refusal := "the console is read-only"
 				if request[0] == "monitor" { // not allowed in any mode
-					refusal = "a connection of its own"
+					refusal = "a separate connection"
 				}
 				if reply := console(request); changes && !strings.Contains(reply, refusal) {
 					t.Errorf("console reply to %q = %s, want it to contain %q", request, reply, refusal)

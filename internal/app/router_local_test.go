@@ -36,7 +36,7 @@ func TestRouter_HandlesKeylessCommandsLocally(t *testing.T) {
 	c.Want([]any{"a", "b"}, "COMMAND GETKEYS mset a 1 b 2")
 	c.Want("-ERR This instance has cluster support disabled", "CLUSTER SLOTS")
 	c.Want([]any{"maxclients", "10000"}, "CONFIG GET maxclients")
-	c.Want("-ERR the settings of a router can only be changed at its start: see vega-router --help",
+	c.Want("-ERR a router's settings can only be changed at startup: see vega-router --help",
 		"CONFIG SET maxclients 5")
 	c.Want("-ERR a router does not support this command: connect to a node", "SAVE")
 	c.Want("-ERR clients cannot stop a router; send SIGTERM to its process", "SHUTDOWN")
@@ -160,7 +160,7 @@ func TestRouter_RejectsKeysReplyAboveOutputLimit(t *testing.T) {
 		f.data[fmt.Sprintf("%s%d", strings.Repeat("k", 40), i)] = ""
 	}
 	c := startRouter(t, f, func(s *config.Router) { s.Front.MaxValueBytes, s.Front.OutputLimit = 1<<10, 65<<10 }).dial()
-	c.Want("-ERR the keys that match exceed output-limit (66560 bytes): use SCAN", "KEYS *")
+	c.Want("-ERR the matching keys exceed output-limit (66560 bytes); use SCAN instead", "KEYS *")
 	c.Want("+PONG", "PING")
 }
 
@@ -175,7 +175,7 @@ func TestRouter_WithoutAClusterClientsGetAnError(t *testing.T) {
 		t.Errorf("State() = %+v, want not Ready", s)
 	}
 	r.eventually("the connection error is logged",
-		func() bool { return strings.Contains(r.log.String(), "cannot be reached") })
+		func() bool { return strings.Contains(r.log.String(), "cannot reach the cluster") })
 }
 
 // When the first write in a pipeline times out, the later writes to the same key must fail without
@@ -193,7 +193,7 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 		t.Errorf("first GETSET = %q, want a timeout", got)
 	}
 	for range 99 {
-		if got := c.Next(); !strings.HasSuffix(got, "this one was not executed") {
+		if got := c.Next(); !strings.HasSuffix(got, "this command was not executed") {
 			t.Errorf("GETSET after the timeout = %q, want an error saying that it was not executed", got)
 		}
 	}
@@ -224,7 +224,7 @@ func TestRouter_SkipsPushesAndPublishesAfterWriteTimeout(t *testing.T) {
 		t.Errorf("SET = %q, want a timeout", got)
 	}
 	for _, line := range handovers {
-		if got := c.Next(); !strings.HasSuffix(got, "this one was not executed") {
+		if got := c.Next(); !strings.HasSuffix(got, "this command was not executed") {
 			t.Errorf("%s = %q, want it to be skipped", line, got)
 		}
 	}

@@ -204,7 +204,7 @@ func TestNative_RepliesToEveryOperation(t *testing.T) {
 		{wire.Request{Op: wire.OpCommand, Body: command("PING")}, wire.Unsupported, "only commands with keys can be sent this way"},
 		{wire.Request{Op: wire.OpCommand, Body: command("DEL", f.keyIn(1, 0), f.keyIn(2, 0))}, wire.OK, ":0\r\n"},
 		{wire.Request{Op: wire.OpCommand, Body: []byte{9}}, wire.InvalidArgument, wire.ErrTruncated.Text},
-		{wire.Request{Op: wire.OpSnapshot}, wire.Unsupported, "a router or a Unix socket does not serve this operation: connect to the addr of a node instead"},
+		{wire.Request{Op: wire.OpSnapshot}, wire.Unsupported, "this operation is not available through a router or a Unix socket; connect to a node's addr instead"},
 		{wire.Request{Op: wire.Op(200)}, wire.Unsupported, wire.ErrUnknownOp.Text},
 		{wire.Request{Op: wire.OpPing, Flags: wire.FlagDeadline}, wire.Timeout, "the deadline had passed before the request was executed"},
 		{wire.Request{Op: wire.OpScan, Body: wire.AppendScan(nil, startOf(16), 5, "")}, wire.OK, string(make([]byte, 12))},

@@ -147,10 +147,10 @@ func testSessionReads(t *testing.T, r *testRouter) {
 			t.Errorf("GET at level %s = %q, want no error", level, got)
 		}
 	}
-	c.Want("-ERR unknown level 'sometimes': linearizable, lease, session, bounded <ms>, local or default",
+	c.Want("-ERR unknown level 'sometimes': use linearizable, lease, session, bounded <ms>, local or default",
 		"VEGA CONSISTENCY sometimes")
 	c.Want("-ERR syntax error", "VEGA CONSISTENCY BOUNDED")
-	c.Want("-ERR the age is not a number of milliseconds up to 3600000", "VEGA CONSISTENCY BOUNDED -1")
+	c.Want("-ERR the age must be between 0 and 3600000 milliseconds", "VEGA CONSISTENCY BOUNDED -1")
 }
 
 func testInfoKeyspace(t *testing.T, r *testRouter) {

@@ -298,7 +298,7 @@ func (m *Manager) checkEdit(stored, configured userSet) error {
 	affected := stored.differing(configured)
 	switch {
 	case len(before) == 0 && m.recordIncomplete:
-		why = "the file USERS in the data directory is damaged"
+		why = "the file USERS in the data directory is corrupt"
 	case len(before) == 0:
 		why = "a joining node never applies its own users; the cluster currently requires no password"
 	case overlap(before.differing(stored), affected):

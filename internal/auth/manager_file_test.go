@@ -162,7 +162,7 @@ func TestRecord_CorruptionBlocksEdits(t *testing.T) {
 		n.edit(opsWith("b"))
 		for range 2 {
 			n.restart()
-			n.wantProblem("damaged")
+			n.wantProblem("corrupt")
 		}
 	})
 }

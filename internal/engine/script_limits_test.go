@@ -107,7 +107,7 @@ func TestScript_DeadlineErrorNamesTheSetting(t *testing.T) {
 	endless.Flags = wire.FlagDeadline
 	endless.DeadlineMs = 1
 	reply := string(c.RoundTrip(endless).Body)
-	if !strings.Contains(reply, "without a write") || !strings.Contains(reply, "proxy-timeout") {
+	if !strings.Contains(reply, "without writing anything") || !strings.Contains(reply, "proxy-timeout") {
 		t.Errorf("the endless script returned %q, want an error that names proxy-timeout and says that "+
 			"nothing was written", reply)
 	}
@@ -129,7 +129,7 @@ func TestScript_IsChargedForMemoryRetainedByItsCommands(t *testing.T) {
 	} {
 		source := "local s = ('x'):rep(5e4) redis.call('SET', 'first', 1) " +
 			"for i = 1, 2000 do redis.pcall(" + call + ") end"
-		c.Want("-ERR the request needs more memory than buffer-limit...", "EVAL", source, 0)
+		c.Want("-ERR the request was not executed because it needs more memory than buffer-limit...", "EVAL", source, 0)
 		c.Want(0, "DBSIZE")
 		c.Want("+OK", "SCRIPT FLUSH")
 		if used := h.Server.Buffers.Used(); used > idle+1<<10 { // allow for an entry in the slow log

@@ -157,7 +157,7 @@ func TestAgreedVersion_SoleMemberIsUpgradedAtStartup(t *testing.T) {
 
 		older := peerOptions(t, vfs.NewMem(), wal.Always, c.nodes[0].network.PeerAddr())
 		older.Cluster.NewestVersion = clusterversion.Oldest
-		const want = "start this node with a newer release"
+		const want = "upgrade the connecting node to a newer release"
 		if _, err := Open(older); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Open of an older joining node = %v, want an error containing %q", err, want)
 		}

@@ -415,7 +415,7 @@ func TestHeal_StartupFailsWithoutAHealthyMajority(t *testing.T) {
 			}
 			err = n.Load(t.Context())
 			n.Close()
-			if !errors.Is(err, raftgroup.ErrGap) || !strings.Contains(err.Error(), "group 1:") || !strings.Contains(err.Error(), "1 of the group's 2 voters are left") ||
+			if !errors.Is(err, raftgroup.ErrGap) || !strings.Contains(err.Error(), "group 1:") || !strings.Contains(err.Error(), "only 1 of 2 voters") ||
 				!strings.Contains(err.Error(), "vega-server check") {
 				t.Fatalf("Load() = %v, want ErrGap with the group, its remaining voters and advice to run "+
 					"vega-server check", err)

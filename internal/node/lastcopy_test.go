@@ -230,9 +230,9 @@ func TestLastCopy_ChecksItsDirectories(t *testing.T) {
 		d.wantData(want)
 
 		for text, paths := range map[string]LastCopyPaths{
-			"named twice":     {From: []string{"a", "a"}, To: "new"},
-			"must not change": {From: []string{"a"}, To: "a/new"},
-			"name one of a":   {From: []string{"a"}, Prefer: []string{"b"}, To: "new"},
+			"listed twice":         {From: []string{"a", "a"}, To: "new"},
+			"must not be modified": {From: []string{"a"}, To: "a/new"},
+			"must be one of a":        {From: []string{"a"}, Prefer: []string{"b"}, To: "new"},
 		} {
 			d.paths = paths
 			d.wantError(text)

@@ -218,7 +218,7 @@ func TestLostLog_MemberThatHasLostEverythingIsRejected(t *testing.T) {
 			if err = n.Load(t.Context()); err == nil {
 				t.Fatal("Load succeeded, want the cluster to reject the node")
 			}
-			return strings.Contains(err.Error(), "has lost what was in it")
+			return strings.Contains(err.Error(), "has lost its contents")
 		})
 	})
 }

@@ -187,7 +187,7 @@ func TestReceivedSnapshot_RejectedSnapshotLeavesNoFile(t *testing.T) {
 		})
 		err := s.sendTo(t.Context(), n)
 		hook.clear()
-		if between != nil || (err != nil && !strings.Contains(err.Error(), "no use")) {
+		if between != nil || (err != nil && !strings.Contains(err.Error(), "does not need the snapshot")) {
 			t.Fatalf("receiving the newer snapshot returned %v and the older %v; want nil, and nil or a "+
 				"rejection as obsolete", between, err)
 		}

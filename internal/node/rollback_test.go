@@ -246,7 +246,7 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				// The second iteration follows a restart of node 0.
 				for range 2 {
 					c.start(0)
-					c.awaitReason(2, "may have the only copy of acknowledged writes")
+					c.awaitReason(2, "may hold the only copy of acknowledged writes")
 					suite.Eventually(t, "the replica has halted", func() bool { return c.nodes[0].dir.IsHalted(1) })
 					if got := c.nodes[0].status.Stats().Cluster.Snapshots.Halted; got == 0 {
 						t.Error("Snapshots.Halted = 0, want at least 1")

@@ -142,8 +142,8 @@ func TestRedirections_MatchRedis(t *testing.T) {
 	p.RemoveLeader(2)
 	p.SetLeader("", 3)
 	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte(there)))
-	const down = "-CLUSTERDOWN partition 2 has no leader at present, so nothing was executed: it may have no majority\r\n"
-	const again = "-TRYAGAIN The partition's leader is changing, or its address is not known yet: try again in a moment\r\n"
+	const down = "-CLUSTERDOWN partition 2 has no leader at present, so nothing was executed; a majority of its replicas may be unavailable\r\n"
+	const again = "-TRYAGAIN The partition's leader is changing, or its address is not known yet; try again in a moment\r\n"
 	for command, want := range map[string]string{
 		"GET " + there: moved, "SET " + there + " v": moved, "TTL " + there: moved, "DEL {" + there + "}1 {" +
 			there + "}2": moved, "MGET " + there: moved,
@@ -207,10 +207,10 @@ func TestReadLevel_IsSetPerConnection(t *testing.T) {
 		{"GET " + there, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Bounded, Arg: 2000}}},
 		{"CONFIG SET read-consistency linearizable", "+OK", nil},
 		{"VEGA CONSISTENCY strict",
-			"-ERR unknown level 'strict': linearizable, lease, session, bounded <ms>, local or default", nil},
+			"-ERR unknown level 'strict': use linearizable, lease, session, bounded <ms>, local or default", nil},
 		{"VEGA CONSISTENCY bounded", "-ERR syntax error", nil},
 		{"VEGA CONSISTENCY local 5", "-ERR syntax error", nil},
-		{"VEGA CONSISTENCY bounded -1", "-ERR the age is not a number of milliseconds up to 3600000", nil},
+		{"VEGA CONSISTENCY bounded -1", "-ERR the age must be between 0 and 3600000 milliseconds", nil},
 		{"VEGA CONSISTENCY local", "+OK", nil},
 		{"RESET", "+RESET", nil},
 		{"VEGA CONSISTENCY", "linearizable", nil},

@@ -17,7 +17,7 @@ const endless = `EVAL "while true do end" 0` + "\r\n"
 
 // tooSlow is part of the error for a script that was aborted because it was blocking other
 // requests.
-const tooSlow = "the script or transaction was ended without a write, because it ran for too long while other requests waited for it"
+const tooSlow = "the script or transaction was aborted without writing anything, because it ran for too long while other requests waited for it"
 
 func TestScript_IsAbortedWhenItsClientDisconnects(t *testing.T) {
 	t.Parallel()

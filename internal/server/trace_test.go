@@ -41,7 +41,7 @@ func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
 		p.Want("+OK", "SET a 1")
 		p.Want("+OK", "VEGA TRACE")
 		p.Want(nil, "GET after")
-		p.Want("-ERR not a trace context...", "VEGA TRACE x")
+		p.Want("-ERR invalid trace context...", "VEGA TRACE x")
 	})
 	traces.Close(t.Context())
 	want := span{"4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7", "SET"}

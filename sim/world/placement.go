@@ -48,7 +48,7 @@ func (w *World) awaitConvergence() bool {
 func (w *World) ignoreCorruptUsers(st *wire.ClusterStatus) {
 	for _, m := range w.present() {
 		for i, n := range st.Nodes {
-			if m.disk.corrupted && n.Addr == m.at(clientPort) && strings.Contains(n.UsersProblem, "is damaged") {
+			if m.disk.corrupted && n.Addr == m.at(clientPort) && strings.Contains(n.UsersProblem, "is corrupt") {
 				st.Nodes[i].UsersProblem = ""
 			}
 		}

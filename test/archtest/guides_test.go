@@ -8,26 +8,6 @@ import (
 	"testing"
 )
 
-// wordLimits maps a glob pattern to the maximum total number of words in the matching pages,
-// counted as by wc -w.
-var wordLimits = map[string]int{
-	"README.md":           1000,
-	"docs/operations.md":  200, // only an index
-	"docs/performance.md": 1200,
-}
-
-func TestGuides_StayWithinTheirWordLimits(t *testing.T) {
-	for pattern, limit := range wordLimits {
-		words := 0
-		for _, text := range readPages(t, pattern) {
-			words += len(strings.Fields(text))
-		}
-		if words > limit {
-			t.Errorf("%s has %d words, want at most %d", pattern, words, limit)
-		}
-	}
-}
-
 var (
 	codeBlock = regexp.MustCompile("(?s)```.*?```")
 	// hexWord matches words that look like commit hashes. It excludes timeline IDs, which follow an

@@ -30,12 +30,12 @@ const messagesFile = "testdata/messages.txt"
 // Raft logs. Each element gives a directory and a pattern that matches the names of the relevant
 // constants, types and functions.
 var messages = []struct{ dir, names string }{
-	{"internal/cluster/transport", `^(purpose|reply|hello$|answer$|helloSize|answerSize|callHeader|frameHeader|snapshotHeader|bodyTag|endTag|WrongVersion|BadRequest|WrongCluster|WrongNode|OwnAddress|CopyRunning|DuplicateID|NotAdmitted|Busy$)`},
+	{"internal/cluster/transport", `^(purpose|reply|hello$|helloReply$|helloSize|helloReplySize|callHeader|frameHeader|snapshotHeader|bodyTag|endTag|WrongVersion|BadRequest|WrongCluster|WrongNode|OwnAddress|CopyRunning|DuplicateID|NotAdmitted|Busy$)`},
 	{"internal/node/peers", `^((Frame|Call)[A-Z]\w*[^r]|CallTransfer|CallPinLeader|Declining|DiskFull|OverMemory|Pressure|leadersAddrAt|leaderBytes)$`},
 	{"internal/node/members", `^(clusterInfo|verdict|joinReply|peerInfo)$`},
-	{"internal/node/replicas", `^(damagedBytes|transferRequest)$`},
+	{"internal/node/replicas", `^(corruptEntryBytes|transferRequest)$`},
 	{"internal/node/verifier", `^(hashRequest|hashReply)$`},
-	{"internal/node/snapshots", `^(transferHeader|RoomRequest|roomReply)$`},
+	{"internal/node/snapshots", `^(transferHeader|MemoryRequest|memoryReply)$`},
 	{"internal/cluster/raftgroup", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
 	{"internal/cluster/meta", `^(newOps|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica|StartVerification|RecordHashes|ReplicaHash|ReplaceReplica|AddScript|FlushScripts)$`},
 	{"internal/protocol/wire", `^(UsersUpdate|ReplacedUsers)$`},
@@ -46,7 +46,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/engine/search", `^((action|outcome)[A-Z]|cursor(Fetch|Advance|Delete|Request)$)`},
 	{"internal/search/rows", `^(Search|Obsolete|Aggregate|Hybrid|TagValues)$`},
 	{"internal/cluster/relay", `^(Report|Update|Entry|Cursor)$`},
-	{"internal/cluster/txn", `^(kind[A-Z]|Prepare$|Finish$|Fence$|Answer$|Yes$|Stale$|Old$|Occupied$|Moved$|Conflict$|Repeated$)`},
+	{"internal/cluster/txn", `^(kind[A-Z]|Prepare$|Finish$|Fence$|Reply$|Yes$|Stale$|Old$|Occupied$|Moved$|Conflict$|Repeated$)`},
 	{"internal/command", `^(op[A-Z]|entry(Has|Steps|RESP|Once)|If[A-Z]|KeepTTL|ReturnOld|hasExpiry|Expire[A-Z]{2}$|formats$)`},
 }
 

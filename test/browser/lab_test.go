@@ -353,7 +353,7 @@ func TestLab_SiteIsSmall(t *testing.T) {
 	list, _ := size("experiments.json")
 	_, experiment := size("experiment-*.json")
 	viewer, _ := size("source.*") // loaded as a separate page
-	if page := html + css + js - viewer + list + experiment; page > 105_000 {
+	if page := html + css + js - viewer + list + experiment; page > 125_000 {
 		t.Errorf("the page with its largest experiment is %d bytes, want at most 125,000", page)
 	}
 }

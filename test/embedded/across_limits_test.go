@@ -263,7 +263,7 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 				{"RENAME", large, to}, {"COPY", large, to}, {"EVAL", caught, 2, large, to},
 			} {
 				err := c.proxy.Do(ctx, args...).Err()
-				if err == nil || !strings.HasPrefix(err.Error(), "ERR a value is too large to change its partition") {
+				if err == nil || !strings.HasPrefix(err.Error(), "ERR a value is too large to move to another partition") {
 					t.Errorf("%q returned %v, want an error that the value is too large to move between partitions",
 						args, err)
 				}
@@ -291,7 +291,7 @@ func (l slowScriptLog) WithAttrs([]slog.Attr) slog.Handler { return l }
 func (l slowScriptLog) WithGroup(string) slog.Handler      { return l }
 
 func (slowScriptLog) Handle(_ context.Context, r slog.Record) error {
-	if strings.HasPrefix(r.Message, "a script says") {
+	if strings.HasPrefix(r.Message, "script log") {
 		time.Sleep(time.Millisecond)
 	}
 	return nil

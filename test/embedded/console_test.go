@@ -154,7 +154,7 @@ func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 
 func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *testing.T) {
 	t.Parallel()
-	const noPerm, readOnly = "(error) NOPERM", "(error) the console only reads"
+	const noPerm, readOnly = "(error) NOPERM", "(error) the console is read-only"
 	for _, c := range []struct{ access, user, line, want string }{
 		{config.ConsoleWrite, "ann", "SET k v", "OK"},
 		{config.ConsoleWrite, "wes", "SET k v", "OK"},
@@ -166,11 +166,11 @@ func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *test
 		{config.ConsoleRead, "ann", "EVAL \"return redis.call('SET', 'k', 'v')\" 0", readOnly},
 		{config.ConsoleRead, "ann", "EVAL_RO \"return 1\" 0", "(integer) 1"},
 		{config.ConsoleRead, "ann", "PUBLISH news x", readOnly},
-		{config.ConsoleWrite, "ann", "MULTI", "(error) each command here has a connection of its own"},
-		{config.ConsoleWrite, "ann", "SELECT 1", "(error) the commands here always use database 0"},
-		{config.ConsoleWrite, "ann", "SUBSCRIBE news", "(error) each command here has a connection of its own"},
-		{config.ConsoleWrite, "ann", "MONITOR", "(error) each command here has a connection of its own"},
-		{config.ConsoleRead, "ann", "MONITOR", "(error) each command here has a connection of its own"},
+		{config.ConsoleWrite, "ann", "MULTI", "(error) the console runs each command on a separate connection"},
+		{config.ConsoleWrite, "ann", "SELECT 1", "(error) console commands always use database 0"},
+		{config.ConsoleWrite, "ann", "SUBSCRIBE news", "(error) the console runs each command on a separate connection"},
+		{config.ConsoleWrite, "ann", "MONITOR", "(error) the console runs each command on a separate connection"},
+		{config.ConsoleRead, "ann", "MONITOR", "(error) the console runs each command on a separate connection"},
 		{config.ConsoleRead, "ann", "FLUSHALL", readOnly},
 		{config.ConsoleRead, "ann", "SHUTDOWN", readOnly},
 		{config.ConsoleRead, "ann", "BGSAVE", readOnly},
@@ -180,8 +180,8 @@ func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *test
 		{config.ConsoleRead, "rea", `GET "k`, "(error) ERR Protocol error: unbalanced quotes"},
 		{config.ConsoleRead, "rea", "NONSENSE", "(error) ERR unknown command"},
 		{config.ConsoleRead, "rea", "HELLO 3", " 1) \"server\""},
-		{config.ConsoleRead, "rea", "*3", "(error) the command is not complete"},
-		{config.ConsoleNone, "ann", "GET k", "(error) the console shows statistics only"},
+		{config.ConsoleRead, "rea", "*3", "(error) the command is incomplete"},
+		{config.ConsoleNone, "ann", "GET k", "(error) the console is configured to show statistics only"},
 	} {
 		t.Run(c.access+" "+c.user+" "+c.line, func(t *testing.T) {
 			if got := startConsole(t, c.access).as(c.user).run(c.line); !strings.HasPrefix(got, c.want) {
@@ -193,7 +193,7 @@ func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *test
 
 func TestConsole_OnlyTheClientPortCanAllowWrites(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
-	if got := b.run("CONFIG SET console write"); !strings.Contains(got, "only reads") {
+	if got := b.run("CONFIG SET console write"); !strings.Contains(got, "is read-only") {
 		t.Fatalf("CONFIG SET console write in a read-only console = %s, want an error", got)
 	}
 	port := openRedis(t, &redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann"})

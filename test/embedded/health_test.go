@@ -272,7 +272,7 @@ func TestImport_WorksWhenAllNodesStartWithTheSameCommand(t *testing.T) {
 		m.kill(2)
 		m.dirs[2] = t.TempDir()
 		m.adjust = func(_ int, c *vegadb.Config) { c.Import = file + ".other" }
-		if err := m.launch(2); err == nil || !strings.Contains(err.Error(), "exists already") {
+		if err := m.launch(2); err == nil || !strings.Contains(err.Error(), "already exists") {
 			t.Errorf("joining with a different import file returned %v, want an error that the "+
 				"cluster already exists", err)
 		}

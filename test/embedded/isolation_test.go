@@ -160,12 +160,12 @@ func TestCutOff_NodeIsUnreadyAndDisconnectsItsClients(t *testing.T) {
 				idle := resptest.Dial(t, addrOf(sick), "SET b 1", "VEGA CONSISTENCY local")
 				wantClientsToFailOver(t, addrOf(sick), func() { m.setLinksOf(hostOf(sick), c.outgoing, c.incoming) })
 				wantReadyFor(t, 6*time.Second, m.nodes[(sick+1)%3].State, m.nodes[(sick+2)%3].State)
-				wantUnready(t, m.nodes[sick].State(), "cut off")
+				wantUnready(t, m.nodes[sick].State(), "is isolated")
 				resptest.Dial(t, addrOf(sick), "CLIENT SETINFO LIB-NAME vega-client").Want("-...", "GET b")
 				idle.Want("1", "GET b")
 				idle.Want("-WRONGTYPE...", "LLEN b")
 				idle.Want("-NOQUORUM 1 usable...", "SENTINEL CKQUORUM mymaster")
-				idle.Want(resptest.Contains("cut off"), "INFO")
+				idle.Want(resptest.Contains("is isolated"), "INFO")
 				idle.Want("-CLUSTERDOWN...", "ACL SETUSER someone")
 
 				m.setLinksOf(hostOf(sick), workingLink, workingLink)
@@ -293,7 +293,7 @@ func TestHungDisk_LeaderRepliesInTimeAndBecomesUnready(t *testing.T) {
 				}
 				c.SendAll("GET b", "INCR b", "PUBLISH news 1")
 				c.WantNext("10", 11, 0)
-				wantUnready(t, m.nodes[sick].State(), "disk has not answered")
+				wantUnready(t, m.nodes[sick].State(), "disk has not responded")
 				if line := m.health(sick); !strings.HasPrefix(line, "degraded") {
 					t.Errorf("status reported by the node with the hung disk = %q, want degraded", line)
 				}
@@ -322,7 +322,7 @@ func TestHungDisk_StandaloneNodeIsUnready(t *testing.T) {
 		resptest.Dial(t, addrOf(0), "SET a 1")
 		wantReadyFor(t, 4*time.Second, m.nodes[0].State)
 		time.Sleep(3 * time.Second)
-		wantUnready(t, m.nodes[0].State(), "disk has not answered")
+		wantUnready(t, m.nodes[0].State(), "disk has not responded")
 		hangs.Store(false)
 		m.awaitReady(0)
 	})

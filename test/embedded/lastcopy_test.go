@@ -179,7 +179,7 @@ func TestLastCopy_ExplainsWrongPathsAndCountsLikeDBSize(t *testing.T) {
 		if err := os.Symlink(dir, link); err != nil {
 			t.Skip("symbolic links are not supported:", err)
 		}
-		wantError("named twice", "", dir, link)
-		wantError("must not change", filepath.Join(link, "new"), dir)
+		wantError("listed twice", "", dir, link)
+		wantError("must not be modified", filepath.Join(link, "new"), dir)
 	})
 }

@@ -82,10 +82,10 @@ func TestRejectedWrites_AppearInTheStatusAndOnceInTheLog(t *testing.T) {
 				}
 				m.awaitReady(0)
 				m.overfill()
-				m.wantProblem("node db1 refuses writes, because its memory is full")
+				m.wantProblem("node db1 rejects writes because its memory is full")
 				m.awaitReady(0)
 				m.want(addrOf(0), "CONFIG|SET|eviction|volatile-lru", "+OK")
-				m.wantProblem("only keys with an expiry")
+				m.wantProblem("only evicts keys that have an expiry")
 				m.want(addrOf(0), "CONFIG|SET|eviction|allkeys-lru", "+OK")
 				m.overfill()
 				m.wantProblem("")
@@ -125,8 +125,8 @@ func TestRejectedWrites_OtherNodesCanBeTheCause(t *testing.T) {
 		})
 		m.form()
 		m.overfill()
-		m.wantProblem("writes: node db3 refuses writes, because its memory is full")
-		if lines := count("the memory is full on node db3"); lines != 1 {
+		m.wantProblem("writes: node db3 rejects writes because its memory is full")
+		if lines := count("node db3 is out of memory"); lines != 1 {
 			t.Errorf("the log of db1 names the full node %d times, want once", lines)
 		}
 

@@ -165,7 +165,7 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 				t.Errorf("with %s and %q, RedisClusterAddr() = %q, want %q", test.addr, test.setting, got, test.want)
 			}
 		}
-		if text := log.String(); strings.Count(text, `WARN msg="the Redis Cluster port stays closed`) != 1 {
+		if text := log.String(); strings.Count(text, `WARN msg="cannot open the Redis Cluster port`) != 1 {
 			t.Errorf("the log should warn exactly once that the port stays closed, got: %s", text)
 		}
 		wantErrorText(t, "a port in use", startError(t, at("127.0.0.2:7030", "127.0.0.1:7100")), "--redis-cluster-addr 127.0.0.1:7100")

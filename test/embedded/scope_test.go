@@ -497,7 +497,7 @@ func TestClientID_IsUniqueAndNeverRedirectsToTheWrongClient(t *testing.T) {
 				if sameServer := i == at%len(p.addrs); sameServer != (got == "OK") {
 					p.t.Errorf("REDIRECT from server %d to a client of server %d = %q, want OK only on "+
 						"the same server", i, at%len(p.addrs), got)
-				} else if !sameServer && !strings.Contains(got, "connect both clients to the same one") {
+				} else if !sameServer && !strings.Contains(got, "connect both clients to the same server") {
 					p.t.Errorf("the error %q does not explain how to fix the problem", got)
 				}
 			}

@@ -133,7 +133,7 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(n.Settings().DataDir, "OPERATOR"))
 		c.must(err)
 		password := strings.TrimSpace(string(text))
-		if health := c.health(n, auth.OperatorName, password); !strings.Contains(health, "accepts no login") || n.State().Ready {
+		if health := c.health(n, auth.OperatorName, password); !strings.Contains(health, "logins are rejected") || n.State().Ready {
 			t.Errorf("status = %s, want an unready node that is not accepting logins", health)
 		}
 

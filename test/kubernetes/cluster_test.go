@@ -24,7 +24,7 @@ const waitLimit = 3 * time.Minute
 // The test takes the pods through their life cycle: initial startup, a rolling update, a restart of
 // all pods with new addresses, the loss of a volume, and a backup job. The cluster must keep its
 // members and its data throughout.
-func TestPods_FormAClusterAndKeepIt(t *testing.T) {
+func TestPods_FormAClusterThatSurvivesPodReplacement(t *testing.T) {
 	m := readManifests(t)
 	net := newNetwork(t)
 	net.writeSecrets()
@@ -40,7 +40,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 			p.waitReady()
 		}
 	}
-	whole := func() { pods[0].exec("vega-client", "cluster", "status", "--wait", "--within", waitLimit.String()) }
+	awaitHealthy := func() { pods[0].exec("vega-client", "cluster", "status", "--wait", "--within", waitLimit.String()) }
 	check := func(when string) {
 		t.Helper()
 		nodes := pods[0].exec("vega-client", "cluster", "nodes")
@@ -57,7 +57,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 
 	startAll()
 	// A new cluster does not accept writes until its replicas are in place.
-	whole()
+	awaitHealthy()
 	pods[0].exec("vega-server", "health")
 	pods[0].exec("vega-client", "set", "key", "value")
 	check("after startup")
@@ -66,7 +66,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 		pods[i].stop()
 		pods[i].start()
 		pods[i].waitReady()
-		whole()
+		awaitHealthy()
 	}
 	check("after a rolling update")
 
@@ -84,7 +84,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	suite.Eventually(t, "the new node has replaced the old one", func() bool {
 		return !strings.Contains(pods[0].exec("vega-client", "--json", "cluster", "nodes"), old)
 	})
-	whole()
+	awaitHealthy()
 	check("after a pod lost its volume")
 
 	backup := net.add("backup", m.backup.Spec.JobTemplate.Spec.Template.Spec)

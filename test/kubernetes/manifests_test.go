@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	folder    = "../../packaging/kubernetes"
-	namespace = "vegadb"
+	manifestDir = "../../packaging/kubernetes"
+	namespace   = "vegadb"
 )
 
 // manifests holds the objects defined in packaging/kubernetes.
@@ -35,7 +35,7 @@ func readManifests(t *testing.T) *manifests {
 		Namespace string
 		Resources []string
 	}
-	text, err := os.ReadFile(filepath.Join(folder, "kustomization.yaml"))
+	text, err := os.ReadFile(filepath.Join(manifestDir, "kustomization.yaml"))
 	if err == nil {
 		err = yaml.Unmarshal(text, &kustomization)
 	}
@@ -44,7 +44,7 @@ func readManifests(t *testing.T) *manifests {
 	}
 	m := &manifests{}
 	for _, name := range kustomization.Resources {
-		text, err := os.ReadFile(filepath.Join(folder, name))
+		text, err := os.ReadFile(filepath.Join(manifestDir, name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func (m *manifests) add(t *testing.T, file string, document []byte) {
 }
 
 // The test checks the references between objects, which strict decoding cannot verify.
-func TestManifests_FitTogether(t *testing.T) {
+func TestManifests_AreConsistentWithEachOther(t *testing.T) {
 	m := readManifests(t)
 	template := m.set.Spec.Template
 	ports := map[string]bool{}

@@ -60,8 +60,8 @@ func (n *network) must(err error) {
 func (n *network) add(name string, spec core.PodSpec) *pod {
 	p := &pod{net: n, name: name, spec: spec}
 	outside := fmt.Sprintf("%s%d", n.bridge, len(n.pods))
-	n.must(clustertest.IP("netns add "+p.space(), "link add "+outside+" type veth peer name eth0 netns "+p.space(),
-		"link set "+outside+" master "+n.bridge+" up", "-n "+p.space()+" link set lo up", "-n "+p.space()+" link set eth0 up"))
+	n.must(clustertest.IP("netns add "+p.netns(), "link add "+outside+" type veth peer name eth0 netns "+p.netns(),
+		"link set "+outside+" master "+n.bridge+" up", "-n "+p.netns()+" link set lo up", "-n "+p.netns()+" link set eth0 up"))
 	n.must(os.MkdirAll(filepath.Dir(p.hosts()), 0o755))
 	n.must(os.WriteFile(p.hosts(), nil, 0o644))
 	n.t.Cleanup(func() {
@@ -69,7 +69,7 @@ func (n *network) add(name string, spec core.PodSpec) *pod {
 			p.program.Signal(syscall.SIGKILL)
 			p.program.Wait()
 		}
-		clustertest.IP("netns delete " + p.space())
+		clustertest.IP("netns delete " + p.netns())
 		os.RemoveAll(filepath.Dir(p.hosts()))
 		if n.t.Failed() {
 			log, _ := exec.Command("tail", "-n", "8", p.log()).Output()
@@ -80,11 +80,11 @@ func (n *network) add(name string, spec core.PodSpec) *pod {
 	return p
 }
 
-func (p *pod) space() string { return p.net.bridge + "-" + p.name }
+func (p *pod) netns() string { return p.net.bridge + "-" + p.name }
 func (p *pod) log() string   { return filepath.Join(p.net.dir, p.name+".log") }
 
 // hosts returns the path of the file that "ip netns exec" mounts as /etc/hosts.
-func (p *pod) hosts() string { return filepath.Join("/etc/netns", p.space(), "hosts") }
+func (p *pod) hosts() string { return filepath.Join("/etc/netns", p.netns(), "hosts") }
 
 // publish simulates the cluster's DNS. It updates every hosts file with the name of each running
 // server pod, and maps the name of the client Service to all of their addresses.
@@ -106,7 +106,7 @@ func (p *pod) start() {
 	p.net.t.Helper()
 	p.net.next++
 	p.address = fmt.Sprint(p.net.subnet, p.net.next)
-	p.net.must(clustertest.IP("-n "+p.space()+" address flush dev eth0", "-n "+p.space()+" address add "+p.address+"/24 dev eth0"))
+	p.net.must(clustertest.IP("-n "+p.netns()+" address flush dev eth0", "-n "+p.netns()+" address add "+p.address+"/24 dev eth0"))
 	p.net.publish()
 	c := p.spec.Containers[0]
 	log, err := os.OpenFile(p.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -124,7 +124,7 @@ func (p *pod) inside(command []string) []string {
 		return regexp.MustCompile(`\$\((\w+)\)`).ReplaceAllStringFunc(text, func(name string) string { return variables[name[2:len(name)-1]] })
 	}
 	programs := map[string]string{"vega-server": clustertest.Server(p.net.t), "vega-client": clustertest.Client(p.net.t)}
-	all := []string{"ip", "netns", "exec", p.space(), "env", "-i"}
+	all := []string{"ip", "netns", "exec", p.netns(), "env", "-i"}
 	// Authentication can take seconds on a busy machine.
 	all = append(all, "VEGA_TIMEOUT="+waitLimit.String())
 	for _, e := range p.spec.Containers[0].Env {

@@ -29,7 +29,7 @@ var order = []string{
 	"Replace a dead node",
 	"Recover from the last copy",
 	"Rolling upgrade",
-	"Settings and users of all nodes",
+	"Cluster settings and users",
 	"Rotate a password",
 	"Replace a lost password",
 	"Monitoring",

@@ -84,7 +84,7 @@ var steps = map[string]step{
 		},
 		after: func(p *player) { p.startAgain("db2", "10.0.0.2") },
 	},
-	"Settings and users of all nodes": {after: func(p *player) {
+	"Cluster settings and users": {after: func(p *player) {
 		p.sh(operator, "vega-client cluster settings replicas 3 && vega-client cluster status --wait")
 	}},
 	"Rotate a password": {

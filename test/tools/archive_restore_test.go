@@ -81,7 +81,7 @@ func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 		newest := objects[len(objects)-1]
 		named := must(w.dir.Sub("progress").List())[0]
 		for text, f := range map[string]file{
-			"lacks its newest records": newest, "progress lacks": {w.dir.Sub("progress"), named},
+			"is missing its newest records": newest, "progress lacks": {w.dir.Sub("progress"), named},
 		} {
 			content := f.read()
 			must(0, f.dir.Remove(f.name))
@@ -98,8 +98,8 @@ func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 			t.Log(name)
 			f.replace(corrupt)
 			_, err := w.valuesAt(undo.Latest())
-			w.expectError(err, f.dir.Path(f.name)+" is damaged")
-			w.expectError(w.problems(), f.dir.Path(f.name)+" is damaged")
+			w.expectError(err, f.dir.Path(f.name)+" is corrupt")
+			w.expectError(w.problems(), f.dir.Path(f.name)+" is corrupt")
 		}
 		must(0, f.dir.Remove(f.name))
 		_, err := w.valuesAt(undo.Latest())

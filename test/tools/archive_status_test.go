@@ -105,6 +105,6 @@ func TestStatus_FailsIfTheNodesSeeDifferentDirectories(t *testing.T) {
 		w.connect(cluster.Addrs()...)
 		w.set("leaders", "spread") // only leaders upload
 		w.set("archive", place)
-		w.awaitProblem("all nodes must see the same place")
+		w.awaitProblem("all nodes must have access to the same location")
 	})
 }

@@ -117,7 +117,7 @@ func TestSetting_RejectsAnUnusableArchiveLocation(t *testing.T) {
 		w.expectError(w.trySet("archive", place), "is not empty")
 
 		w.start(t.TempDir(), func(c *vegadb.Config) { c.ObjectStore = nil })
-		w.expectError(w.trySet("archive", place), "cannot use object storage")
+		w.expectError(w.trySet("archive", place), "does not support object storage")
 		w.start(t.TempDir(), func(c *vegadb.Config) { c.History = 0 })
 		w.expectError(w.trySet("archive", place), "keeps no change log")
 	})
@@ -214,7 +214,7 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 		}
 		_, err := w.valuesAt(undo.Latest())
 		w.expectError(err, "has a gap")
-		w.expectError(w.problems(), "on can be restored")
+		w.expectError(w.problems(), "onward can be restored")
 		w.awaitStatus(func(s *wire.ArchiveStatus) bool { return !s.Complete && s.LagMs > 0 })
 
 		unblock()
@@ -257,7 +257,7 @@ func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
 		content := base.read()
 		content[len(content)/2] ^= 1
 		base.replace(content)
-		w.expectError(w.problems(), base.dir.Path(base.name)+" is damaged")
+		w.expectError(w.problems(), base.dir.Path(base.name)+" is corrupt")
 		_, err = w.valuesAt(undo.Latest())
 		w.expectError(err, base.name)
 	})

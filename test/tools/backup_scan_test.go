@@ -124,12 +124,12 @@ func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 func TestSync_RejectsReplicasAndUnauthorizedUsers(t *testing.T) {
 	addr := vegadbtest.Start(t).Addr()
 	for want, commands := range map[string][]string{
-		"-ERR SYNC is only for redis-cli --rdb of version 6.2 or later. Instead of --cluster backup": {},
-		"-ERR SYNC is only for":  {"REPLCONF capa eof"},
-		"-ERR Unrecognized":      {"REPLCONF listening-port 6379"},
-		"-NOPERM User reader":    {"ACL SETUSER reader on nopass ~* +@read +replconf", "AUTH reader p", fileOnly},
-		"-ERR Command not allow": {fileOnly, "MULTI"},
-		"":                       {"ACL SETUSER saver on nopass +sync +replconf", "AUTH saver p", fileOnly},
+		"-ERR SYNC is supported only for redis-cli --rdb, version 6.2 or later. Instead of --cluster backup": {},
+		"-ERR SYNC is supported only for": {"REPLCONF capa eof"},
+		"-ERR Unrecognized":               {"REPLCONF listening-port 6379"},
+		"-NOPERM User reader":             {"ACL SETUSER reader on nopass ~* +@read +replconf", "AUTH reader p", fileOnly},
+		"-ERR Command not allow":          {fileOnly, "MULTI"},
+		"":                                {"ACL SETUSER saver on nopass +sync +replconf", "AUTH saver p", fileOnly},
 	} {
 		if _, got := synchronize(t, addr, commands...); !strings.HasPrefix(got, want) || (want == "" && got != "") {
 			t.Errorf("SYNC after %q returned %q, want %q", commands, got, want)

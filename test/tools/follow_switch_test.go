@@ -73,7 +73,7 @@ func TestSwitch_CountsMissingKeysBeyondTheListLimit(t *testing.T) {
 	}
 	r, err := startMigration(t, old.Server, smallValues).switchOver(false)
 	if n := len(r.Missing); !errors.Is(err, follow.ErrMissing) || r.Missing[n-1].Reason != fmt.Sprint(50-(n-1),
-		" more, which follow has printed") {
+		" more, which are listed in the output of follow") {
 		t.Errorf("Switch reported %q, %v; want ErrMissing, ending with the number of unlisted keys", r.Missing, err)
 	}
 }
@@ -112,7 +112,7 @@ func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 	m := startMigration(t, replica.Server)
 
 	replica.setReply("INFO replication", resptest.Bulk(role+"another\r\n"))
-	if _, err := m.switchOver(true); err == nil || !strings.Contains(err.Error(), "has other data") {
+	if _, err := m.switchOver(true); err == nil || !strings.Contains(err.Error(), "holds different data") {
 		t.Errorf("Switch with a different server at the primary's address = %v, want an error about its data", err)
 	}
 	replica.setReply("INFO replication", resptest.Bulk(role+"history\r\n"))

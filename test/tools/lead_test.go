@@ -165,7 +165,7 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		readUpTo("name=late")
 
 		must(conn.(interface{ CloseWrite() error }).CloseWrite())
-		for _, want := range []string{"now it follows", `left out: the search index "late" of database 0`, "has disconnected"} {
+		for _, want := range []string{"now streaming changes", `left out: the search index "late" of database 0`, "has disconnected"} {
 			if got := <-messages; !strings.HasSuffix(got, want) {
 				t.Errorf("message = %q, want one that ends with %q", got, want)
 			}

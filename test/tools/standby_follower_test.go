@@ -265,7 +265,7 @@ func TestUndo_OnAStandbyRejectsATimeWithLaterWrites(t *testing.T) {
 		}
 		// On a very slow machine the write may be more than 15 s after the target, in which case no
 		// error is expected.
-		if !strings.Contains(fmt.Sprint(err), "change log of a standby") && time.Since(before) < 10*time.Second {
+		if !strings.Contains(fmt.Sprint(err), "standby's change log") && time.Since(before) < 10*time.Second {
 			t.Errorf("undo on the standby returned %v, want an error about a standby's change log", err)
 		}
 	})
@@ -338,7 +338,7 @@ func TestFollower_RejectsSetupsThatWouldLoseData(t *testing.T) {
 		f := startFollower(t, &standby.Follower{Source: source, Target: target, Replace: true})
 		f.awaitEqual()
 		f.stop()
-		expectFailure(target, source, true, "a standby itself")
+		expectFailure(target, source, true, "itself a standby")
 		expectFailure(other, target, false, "the position is from cluster")
 
 		from.restart(func(c *vegadb.Config) { c.History = 0 })

@@ -385,7 +385,7 @@ func TestStandby_ReportsAProblemWhileUnusable(t *testing.T) {
 		f.await()
 		await("")
 		f.stop()
-		await("may lack the writes")
+		await("may be missing the last")
 		target.restart(func(int, string) error { return nil })
 		await("no follower has reported")
 

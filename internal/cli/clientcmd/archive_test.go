@@ -58,8 +58,8 @@ func TestArchive_SupportsHistoryUndoVerifyAndRestore(t *testing.T) {
 		if err := os.Truncate(flushes[0], 10); err != nil {
 			t.Fatal(err)
 		}
-		other.run(t, "backup", "verify", place).want(t, exitCheck, "", "~"+flushes[0]+" is damaged")
+		other.run(t, "backup", "verify", place).want(t, exitCheck, "", "~"+flushes[0]+" is corrupt")
 		other.run(t, "restore", place, "--into-other-cluster", "--overwrite").
-			want(t, exitCheck, "", "~"+flushes[0]+" is damaged")
+			want(t, exitCheck, "", "~"+flushes[0]+" is corrupt")
 	})
 }

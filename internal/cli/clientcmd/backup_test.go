@@ -144,7 +144,7 @@ func TestRestore_ReportsCorruptFilesAndWritesNothing(t *testing.T) {
 	to := serve(t, partitions(4))
 	for _, args := range [][]string{{"backup", "verify", dir}, {"restore", dir, "--into-other-cluster"}} {
 		r := to.run(t, args...)
-		r.want(t, exitCheck, "", "~"+last+" is damaged")
+		r.want(t, exitCheck, "", "~"+last+" is corrupt")
 		r.want(t, exitCheck, "", "~"+gone+" is missing")
 		r.want(t, exitCheck, "", "~2 files of 4 corrupt, missing or unreadable")
 	}
@@ -167,7 +167,7 @@ func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
 		backup.Options{Parallel: 1}); err == nil {
 		t.Fatal("backup.Take succeeded, want it to be interrupted")
 	}
-	w.run(t, "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup of ")
+	w.run(t, "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup from ")
 	w.run(t, "backup", "verify", dir).want(t, exitCheck, "", "~1 of 2 partitions")
 	w.run(t, "backup", dir).want(t, exitUsage, "", "~--resume")
 	w.run(t, "backup", dir, "--resume").want(t, exitOK, "~2 partitions with 0 entries", "")

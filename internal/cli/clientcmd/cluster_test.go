@@ -134,10 +134,10 @@ func TestStatus_ShowsNotesAndMovesInProgress(t *testing.T) {
 		f.status.Moves = []wire.MoveStatus{{Partition: 3, From: nodeA, To: nodeC, Step: wire.MoveCatchingUp, Percent: 45, BytesDone: 12 << 20,
 			BytesTotal: 27 << 20, BytesPerSecond: 4 << 20, SecondsLeft: 4}, {Partition: 5, To: nodeB, Step: wire.MoveLearner, SecondsLeft: -1}}
 	})
-	for _, text := range []string{"is healthy", "node db1 is draining: 8 replicas left", "placement is paused", "2 replicas on the way",
+	for _, text := range []string{"is healthy", "node db1 is draining: 8 replicas left", "placement is paused", "2 replicas moving",
 		"compression is off on 1 node, using no dictionary on 1 node",
-		"the clock of node db1 has jumped 2 times since the node started", "accepts any other node without a proof: give the cluster a secret", "joined", " ago",
-		"nodes run different versions: 0.4.0 on 2 nodes, 0.5.0 on 1 node", "nodes have different settings: fsync is always on 1 node, everysec on 1 node", "5 replicas wanted of each partition, but the cluster has only 2 nodes",
+		"the clock of node db1 has jumped 2 times since the node started", "accepts other nodes without authentication: configure a cluster secret", "joined", " ago",
+		"nodes run different versions: 0.4.0 on 2 nodes, 0.5.0 on 1 node", "nodes have different settings: fsync is always on 1 node, everysec on 1 node", "each partition should have 5 replicas, but the cluster has only 2 nodes",
 		"3  db1   db3  catching-up  ███░░░░░  45 %  12.0 MiB of 27.0 MiB  4.0 MiB/s    4s",
 		"5  –     db2  learner      ░░░░░░░░   0 %"} {
 		w.run(t, "cluster", "status", "--check").want(t, exitOK, "~"+text, "")
@@ -154,17 +154,17 @@ func TestStatus_ReportsCorruptReplicas(t *testing.T) {
 		}
 	})
 	w.run(t, "cluster", "status").want(t, exitOK, "~is degraded", "")
-	w.run(t, "cluster", "status").want(t, exitOK, "~has damaged replicas, which the other nodes will replace: partition 3", "")
-	w.run(t, "cluster", "partitions").want(t, exitOK, "~replicas, 1 damaged", "")
+	w.run(t, "cluster", "status").want(t, exitOK, "~has corrupt replicas, which the other nodes will replace: partition 3", "")
+	w.run(t, "cluster", "partitions").want(t, exitOK, "~replicas, 1 corrupt", "")
 }
 
 func TestStatus_CountsPendingMoves(t *testing.T) {
 	st := &wire.ClusterStatus{Moves: make([]wire.MoveStatus, 4), MovesWaiting: 1240}
-	if text := summary(st); !strings.Contains(text, "4 replicas on the way, 1,240 to come") {
+	if text := summary(st); !strings.Contains(text, "4 replicas moving, 1,240 waiting to move") {
 		t.Errorf("summary does not count the pending moves:\n%s", text)
 	}
 	st.Paused = true
-	if text := summary(st); strings.Contains(text, "to come") {
+	if text := summary(st); strings.Contains(text, "waiting to move") {
 		t.Errorf("summary counts pending moves although placement is paused:\n%s", text)
 	}
 }
@@ -348,7 +348,7 @@ func TestCluster_PauseIsReportedWhereItDelaysMoves(t *testing.T) {
 	t.Parallel()
 	f, w := newFakeAdminServer(t)
 	f.change(func(f *fakeAdminServer) { f.status.Paused = true })
-	const warning = "~warning: placement is paused: nothing is moved until vega-client cluster resume\n"
+	const warning = "~warning: placement is paused: nothing will move until you run vega-client cluster resume\n"
 	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "~", warning)
 	w.run(t, "cluster", "rebalance").want(t, exitOK, "~", warning)
 	w.run(t, "cluster", "remove", "db3").want(t, exitOK, "~", warning)

@@ -36,7 +36,7 @@ func TestClusterVerify_SucceedsOnlyIfAllReplicasWereCompared(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.run(t, "cluster", "verify").want(t, exitUndecided,
-			"~partition 5 was not checked on node3: its node does not answer",
+			"~partition 5 was not checked on node3: its node does not respond",
 			"~not all replicas were checked in 6 of 6")
 		w.run(t, "cluster", "status").want(t, exitOK, "~could not compare all replicas of partitions 0–5", "")
 

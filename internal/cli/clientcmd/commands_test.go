@@ -84,7 +84,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		args    []string
 	}{
 		{"want s3://BUCKET/PREFIX", []string{"backup", "s3://key:secret@bucket/x"}},
-		{"URLs (gs://…) are not supported: give a local path or s3://", []string{"backup", "verify", "gs://bucket/x"}},
+		{"URLs (gs://…) are not supported: specify a local path or s3://", []string{"backup", "verify", "gs://bucket/x"}},
 		{"URLs (https://…) are not supported", []string{"load", "https://example.com/dump.rdb"}},
 		{"URLs (s3://…) are not supported", []string{"dump", "s3://bucket/x.rdb"}},
 		{"the path is empty", []string{"backup", ""}},
@@ -95,7 +95,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		{"is not supported here", []string{"restore", "-"}},
 		{"write --addr before the command", []string{"del", "k", "--addr", "db:1"}},
 		{"the database must be a number from 0 to 15", []string{"-n", "16", "get", "k"}},
-		{"--url: it does not begin with", []string{"-u", "http://db", "get", "k"}},
+		{"--url: it must begin with", []string{"-u", "http://db", "get", "k"}},
 		{"load cannot be limited to database 3", []string{"-n", "3", "load", "x"}},
 		{"no command \"gte\"; did you mean get?", []string{"help", "gte"}},
 		{"DUMP in uppercase", []string{"dump", "user:1"}},

@@ -489,7 +489,7 @@ func TestUndo_OfAKeyChecksTheTimeOfAFormerStandby(t *testing.T) {
 		to := r.moment()
 		r.do("del a b " + changelog.StandbyKey)  // simulate a promotion
 		for _, key := range []string{"a", "b"} { // in different partitions
-			if got := r.run(r.T, "undo", "--key", key, "--to", to); !strings.Contains(got.err, "log of a standby") {
+			if got := r.run(r.T, "undo", "--key", key, "--to", to); !strings.Contains(got.err, "standby's change log") {
 				r.Errorf("undo --key %s = %+v, want an error about the standby's log", key, got)
 			}
 		}

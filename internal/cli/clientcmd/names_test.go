@@ -72,7 +72,7 @@ func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 
 		vegadbtest.Stop(t, third)
 		shows("node old is down")
-		w.run(t, "cluster", "transfer", "0", "old").want(t, exitError, "", "~the node old does not answer")
+		w.run(t, "cluster", "transfer", "0", "old").want(t, exitError, "", "~the node old is not responding")
 		if n := strings.Count(log.String(), `subject="transfer old"`); n != 1 {
 			t.Errorf("the log records %d transfers to the dead node, want 1", n)
 		}

@@ -89,7 +89,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 
 		w.run(t, "cluster", "settings", "replicas", "2").want(t, exitOK, "2\n", "")
 		w.run(t, "cluster", "settings", "replicas").want(t, exitOK, "2\n", "")
-		w.run(t, "cluster", "settings", "nonsense", "2").want(t, exitError, "", "~there is no setting")
+		w.run(t, "cluster", "settings", "nonsense", "2").want(t, exitError, "", "~there is no cluster setting")
 		w.run(t, "cluster", "pause").want(t, exitOK, "placement is paused\n", "")
 		w.run(t, "cluster", "resume").want(t, exitOK, "placement has resumed\n", "")
 		w.run(t, "cluster", "users").want(t, exitOK, "~default  nopass  ~* &* +@all", "")

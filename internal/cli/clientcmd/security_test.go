@@ -150,7 +150,7 @@ func TestRestoreAndPromote_ReportWhichUsersApply(t *testing.T) {
 			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		}))
 		warned := strings.Contains(log.String(), "without a password")
-		if !strings.Contains(log.String(), "an import brings no users") || warned != (password == "") {
+		if !strings.Contains(log.String(), "users are not imported") || warned != (password == "") {
 			t.Errorf("--import logged %s, want a notice about users, and a warning only if "+
 				"there is no password", &log)
 		}

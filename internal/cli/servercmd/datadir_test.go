@@ -54,7 +54,7 @@ func TestCheckAndRepair_ReportCorruptionWithoutChangingFiles(t *testing.T) {
 		if code := Run(&w.Env); code != 1 {
 			t.Errorf("Run(%v) = %d, want 1", args, code)
 		}
-		wantOneLine(t, w, "d is damaged")
+		wantOneLine(t, w, "d is corrupt")
 		if !strings.Contains(w.out.String(), "VEGA") {
 			t.Errorf("Run(%v): the report does not mention the corrupt file VEGA: %s", args, w.out.String())
 		}
@@ -119,7 +119,7 @@ func TestCheckAndRepair_FindSubdirectoryAndRecognizeAllFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		code := Run(&w.Env)
-		if out := w.out.String(); code != 0 || strings.Contains(out, "not a file of VegaDB") {
+		if out := w.out.String(); code != 0 || strings.Contains(out, "not a VegaDB file") {
 			t.Errorf("%s: got exit code %d, want 0 and no unknown file: %s%s", command, code, out, w.err.String())
 		}
 	}

@@ -42,7 +42,7 @@ func TestDevelopmentFormats_AreRejectedAndLeftUntouched(t *testing.T) {
 		code := Run(&w.Env)
 		output := w.out.String() + w.err.String()
 		if code != 1 || !strings.Contains(output, version.ErrDevelopmentFormat.Error()) ||
-			strings.Contains(output, "damaged") {
+			strings.Contains(output, "damaged") || strings.Contains(output, "corrupt") {
 			t.Errorf("Run(%s) = %d, want 1 and ErrDevelopmentFormat; output: %s", line, code, output)
 		}
 	}

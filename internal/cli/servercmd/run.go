@@ -82,7 +82,7 @@ func (env *Env) newBudget(c *config.Server, logger *slog.Logger) *footprint.Budg
 			"memory_limit", c.MemoryLimit, "max_value_bytes", c.MaxValueBytes)
 	}
 	if most := budget.MaxData(); c.MemoryLimit > most {
-		logger.Warn("memory-limit exceeds the memory budget, so the node will fill up before reaching it: "+
+		logger.Warn("memory-limit does not fit in the memory budget, so the node will fill up sooner: "+
 			"lower memory-limit, or give the container or machine more memory", "most_data", most)
 	}
 	return budget

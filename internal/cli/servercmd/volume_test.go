@@ -213,5 +213,5 @@ func TestVolume_SettingsThatRemoveThePasswordBlockStartup(t *testing.T) {
 	v := newVolume(t)
 	const app = "--user app on nopass +@all"
 	v.expect(app+" --requirepass secret", "PING", "exit 0")
-	v.expect(app, "PING", "exit 1, reply , vega-server: the user default has a password")
+	v.expect(app, "PING", "exit 1, reply , vega-server: the default user has a password")
 }

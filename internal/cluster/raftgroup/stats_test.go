@@ -17,7 +17,7 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	if s := l.host.Stats(); s.Leaders != 1 || s.Followers != 0 || s.ElectionsWon != 1 || s.Elections < 1 || s.LeaderChanges < 1 || s.Laggards != 0 {
 		t.Errorf("leader's Stats() = %+v, want one leader that won one election and no laggards", s)
 	}
-	var wrote, lost told
+	var wrote, lost fakeWaiter
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &wrote})
 	c.run(300)
 	l.host.Read(testGroup, &nopWaiter{})
@@ -37,7 +37,7 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	if s := l.host.Stats(); s.ProposalsPending != 1 || s.ReadsPending != 1 {
 		t.Errorf("Stats() = %+v, want one pending proposal and one pending read", s)
 	}
-	early := told{early: true}
+	early := fakeWaiter{early: true}
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: statemachine.AckEarly})
 	c.run(100)
 	if waiting, both := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k", "lost as well")); waiting != int64(both) {
@@ -68,17 +68,17 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 }
 
 // fakeWaiter is a Waiter that records its results and outcome.
-type told struct {
+type fakeWaiter struct {
 	results []command.Result
 	done    bool
 	err     error
 	early   bool
 }
 
-func (w *told) Result(_ int, r *command.Result) { w.results = append(w.results, *r) }
-func (w *told) Done()                           { w.done = true }
-func (w *told) Failed(err error)                { w.err = err }
-func (w *told) AckedByLeader()                  { w.early = true }
+func (w *fakeWaiter) Result(_ int, r *command.Result) { w.results = append(w.results, *r) }
+func (w *fakeWaiter) Done()                           { w.done = true }
+func (w *fakeWaiter) Failed(err error)                { w.err = err }
+func (w *fakeWaiter) AckedByLeader()                  { w.early = true }
 
 func putEntry(k, v string) []byte {
 	return command.AppendPut(command.Begin(nil), []byte(k), []byte(v), command.PutOp{})
@@ -91,7 +91,7 @@ func TestStats_EarlyWriteDoesNotWaitForAQuorum(t *testing.T) {
 	l := c.mustLead()
 	c.run(500)
 	c.isolate(l, true)
-	var early, late told
+	var early, late fakeWaiter
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &early, Early: statemachine.AckEarly})
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k2", "v"), Waiter: &late})
 	c.run(150)

@@ -200,7 +200,7 @@ func (h *Health) checkPartitions(v *View) {
 		h.note("start the missing nodes, or see 'vega-server recover --help' if their data is permanently lost")
 	}
 	h.addPartitionReason(leaderless, Unavailable, "without a leader")
-	h.addPartitionReason(belowMinimum, Unavailable, "rejecting writes with fewer voters than min-replicas")
+	h.addPartitionReason(belowMinimum, Unavailable, "with fewer voters than min-replicas")
 	h.addPartitionReason(fewer, Degraded, "with fewer live replicas than wanted")
 	h.addPartitionReason(behind, Degraded, "with a replica that is catching up")
 }

@@ -45,7 +45,7 @@ func TestJudge_HealthyMeansTheClusterSurvivesLosingANode(t *testing.T) {
 		{"a node is draining", func(st *wire.ClusterStatus) { st.Nodes[2].State = wire.NodeDraining },
 			"healthy, but cannot survive the loss of a node"},
 		{"forming", func(st *wire.ClusterStatus) { st.Forming = 3 },
-			"unavailable: the new cluster takes no writes until 3"},
+			"unavailable: the new cluster does not accept writes until 3"},
 		{"fewer voters than the minimum", func(st *wire.ClusterStatus) {
 			st.Partitions[1].Replicas = st.Partitions[1].Replicas[:1]
 		},
@@ -87,7 +87,7 @@ func TestWhyNotReady_ReportsWhatTheNodeIsWaitingFor(t *testing.T) {
 		{"caught up", func(*wire.ClusterStatus) {}, ""},
 		{"another node is down", func(st *wire.ClusterStatus) { lose(st, 1) }, ""},
 		{"restarted during a long move", func(st *wire.ClusterStatus) { st.MovesWaiting = 5 }, ""},
-		{"the cluster is forming", func(st *wire.ClusterStatus) { st.Forming = 3 }, "takes no writes"},
+		{"the cluster is forming", func(st *wire.ClusterStatus) { st.Forming = 3 }, "does not accept writes"},
 		{"needs a snapshot", func(st *wire.ClusterStatus) { st.Partitions[1].Replicas[2].State = "snapshot" },
 			"catching up with partition 1"},
 		{"loading a snapshot", func(st *wire.ClusterStatus) { st.Nodes[2].Loading = []wire.LoadStatus{{Partition: 1}} },

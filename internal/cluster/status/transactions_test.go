@@ -23,7 +23,7 @@ func TestJudge_ReportsThePartitionThatBlocksATransaction(t *testing.T) {
 		{ID: "2.7", AgeMs: 12_300, Participants: []int{1, 2}, Locked: []int{1}},
 		{ID: "3.1", AgeMs: 4999, Participants: []int{0, 3}, Locked: []int{0}},
 	}}
-	want := Reason{Degraded, "a transaction has locked keys for 12 s in partition 1: it waits for partition 2"}
+	want := Reason{Degraded, "a transaction has locked keys for 12 s in partition 1: it is waiting for partition 2"}
 	if reasons := Evaluate(st).Reasons; len(reasons) != without+1 || !slices.Contains(reasons, want) {
 		t.Errorf("Reasons = %v, want %d reasons including %v", reasons, without+1, want)
 	}

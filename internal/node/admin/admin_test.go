@@ -40,7 +40,7 @@ func TestExecute_RequestsBecomeMetaGroupCommands(t *testing.T) {
 			{`{"op":"pause"}`, `"changed":true`},
 			{`{"op":"pause"}`, `"changed":false`},
 			{`{"op":"settings","key":"max-moves","value":"7"}`, `"value":"7"`},
-			{`{"op":"settings","key":"max-moves","value":"0"}`, "not a number from 1"},
+			{`{"op":"settings","key":"max-moves","value":"0"}`, "not a number between 1"},
 			{`{"op":"settings","key":"archive","value":"s3://bucket/x"}`, "another cluster uses it"},
 			{`{"op":"split","partition":0}`, "--force"},
 			{`{"op":"split","partition":1}`, "partitions 0 to 0"},

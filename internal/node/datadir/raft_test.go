@@ -179,7 +179,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		},
 		"missing meta group snapshot": {
 			damage:  func(t testing.TB, fs vfs.FS) { remove(t, fs, snap(0, 1)) },
-			verdict: Damaged, stuck: true, says: []string{"group 0: no snapshot reaches index 0 and the log goes on at 2", rejoinAdvice},
+			verdict: Damaged, stuck: true, says: []string{"group 0: no snapshot reaches index 0 and the log continues at 2", rejoinAdvice},
 		},
 		"received snapshot is missing": {
 			damage:  func(t testing.TB, fs vfs.FS) { remove(t, fs, snap(4, 50)) },
@@ -187,7 +187,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		},
 		"received snapshot is corrupt": {
 			damage:  func(t testing.TB, fs vfs.FS) { flip(t, fs, snap(4, 50)) },
-			verdict: Damaged, stuck: true, says: []string{"group 4: ", "you can: start the node with its peers: they replace this replica"},
+			verdict: Damaged, stuck: true, says: []string{"group 4: ", "you can: start the node together with its peers, which replace this replica"},
 		},
 		"received snapshot is corrupt and the end of the log is missing": {
 			damage: func(t testing.TB, fs vfs.FS) {
@@ -204,23 +204,23 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 				check(t, w.dir.SetLowWatermarks(map[uint32]uint64{1: 30}))
 				w.close()
 			},
-			verdict: Damaged, says: []string{"group 1: snapshots and log reach index 25; it is known to have reached 30", "lost: group 1: writes 26 to at least 30"},
+			verdict: Damaged, says: []string{"group 1: snapshots and log reach index 25, but the group is known to have reached 30", "lost: group 1: writes 26 to at least 30"},
 		},
 		"committed entry is missing": {
 			damage:  adding(hard(2, 1, 3, 2, 19)),
-			verdict: Damaged, stuck: true, says: []string{"group 2: ", "index 19 was committed here", rejoinAdvice},
+			verdict: Damaged, stuck: true, says: []string{"group 2: ", "this replica had committed index 19", rejoinAdvice},
 		},
 		"term decreases": {
 			damage:  adding(hard(2, 1, 2, 2, 18)),
-			verdict: Damaged, stuck: true, says: []string{"group 2: the term goes from 3 back to 2", rejoinAdvice},
+			verdict: Damaged, stuck: true, says: []string{"group 2: the term decreases from 3 to 2", rejoinAdvice},
 		},
 		"gap in the entries of a Raft group": {
 			damage:  adding(entries(2, 3, 20, 21)...),
-			verdict: Damaged, stuck: true, says: []string{"group 2: ", "the log goes on at 20", rejoinAdvice},
+			verdict: Damaged, stuck: true, says: []string{"group 2: ", "the log continues at 20", rejoinAdvice},
 		},
 		"removed replica reappears": {
 			damage:  adding(hard(3, 5, 9, 0, 0)),
-			verdict: Damaged, stuck: true, says: []string{"group 3: a hard state of replica 5, which was removed before", rejoinAdvice},
+			verdict: Damaged, stuck: true, says: []string{"group 3: found a hard state for replica 5, which was already removed", rejoinAdvice},
 		},
 		"removed replica is re-added with a new ID": {
 			damage:  adding(hard(3, 6, 9, 0, 0)),
@@ -240,18 +240,18 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		},
 		"records of a nonexistent group": {
 			damage:  adding(entries(2000, 1, 1, 2)...),
-			verdict: Damaged, stuck: true, says: []string{"2 records of group 2000, which a directory of 4 partitions does not have"},
+			verdict: Damaged, stuck: true, says: []string{"2 records belong to group 2000, which cannot exist in a directory with 4 partitions"},
 		},
 		"corrupt log": {
 			damage:  func(t testing.TB, fs vfs.FS) { flipRecord(t, fs, 52) },
-			verdict: Damaged, stuck: true, says: []string{"the log is damaged", rejoinAdvice},
+			verdict: Damaged, stuck: true, says: []string{"the log is corrupt", rejoinAdvice},
 		},
 		"corrupt log and corrupt FLOORS": {
 			damage: func(t testing.TB, fs vfs.FS) {
 				flipRecord(t, fs, 52)
 				flip(t, fs, testDir+"/FLOORS")
 			},
-			verdict: Damaged, stuck: true, says: []string{"the log is damaged", rejoinAdvice},
+			verdict: Damaged, stuck: true, says: []string{"the log is corrupt", rejoinAdvice},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -349,7 +349,7 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 	}{
 		"corrupt log": {
 			damage: func(fs vfs.FS) { flipRecord(t, fs, 23) },
-			says:   "the log is damaged", want: map[uint32]uint64{0: 4, 1: 22},
+			says:   "the log is corrupt", want: map[uint32]uint64{0: 4, 1: 22},
 		},
 		"missing log": {
 			damage: func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },

@@ -121,7 +121,7 @@ func cases(t testing.TB) map[string]struct {
 			},
 			// Group 1 loses its data, but Repair declares it to be at index 45.
 			verdict: Damaged, reached: map[uint32]uint64{1: 45, 2: 33},
-			says: []string{"no snapshot reaches index 0 and the log goes on at", "lost: group 1: writes 1 to 45", "declare it index 45"},
+			says: []string{"no snapshot reaches index 0 and the log continues at", "lost: group 1: writes 1 to 45", "label it as index 45"},
 		},
 		"all snapshots of a group are missing": {
 			damage:  func(fs vfs.FS) { remove(t, fs, snap(2, 30)) },
@@ -133,12 +133,12 @@ func cases(t testing.TB) map[string]struct {
 				remove(t, fs, append(logFiles(t, fs), snap(1, 40), snap(2, 30))...)
 			},
 			verdict: Damaged, reached: map[uint32]uint64{1: 20},
-			says: []string{"group 2: snapshots and log reach index 0; it is known to have reached 30", "lost: group 2: writes 1 to at least 30"},
+			says: []string{"group 2: snapshots and log reach index 0, but the group is known to have reached 30", "lost: group 2: writes 1 to at least 30"},
 		},
 		"missing log": {
 			damage:  func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
-			says: []string{"the log is missing: FLOORS or a snapshot proves that there was one", "repair would: create a new, empty log", "lost: all writes that are not in a snapshot"},
+			says: []string{"the log is missing: FLOORS or a snapshot shows that it once existed", "repair would: create a new, empty log", "lost: all writes that are not in a snapshot"},
 		},
 		"missing log directory": {
 			damage: func(fs vfs.FS) {
@@ -156,7 +156,7 @@ func cases(t testing.TB) map[string]struct {
 				writeAll(t, fs, logFiles(t, fs)[0], b)
 			},
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
-			says: []string{"the log is damaged", "repair would: rename"},
+			says: []string{"the log is corrupt", "repair would: rename"},
 		},
 		"missing log on a node that joined": {
 			damage: func(fs vfs.FS) {
@@ -183,7 +183,7 @@ func cases(t testing.TB) map[string]struct {
 				flipRecord(t, fs, 43)
 			},
 			verdict: Damaged, stuck: true,
-			says: []string{"the log is damaged", "you can: start the node with a new, empty --data-dir and --join"},
+			says: []string{"the log is corrupt", "you can: start the node with a new, empty --data-dir and --join"},
 		},
 		"snapshot was moved aside and the log does not cover it": {
 			damage: func(fs vfs.FS) {
@@ -197,12 +197,12 @@ func cases(t testing.TB) map[string]struct {
 		"log is corrupt after the last snapshot": {
 			damage:  func(fs vfs.FS) { flipRecord(t, fs, 43) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 42, 2: 30},
-			says: []string{"damaged: " + testDir + "/log/", "the log is damaged", ".cut"},
+			says: []string{"damaged: " + testDir + "/log/", "the log is corrupt", ".cut"},
 		},
 		"log is corrupt in a range that snapshots cover": {
 			damage:  func(fs vfs.FS) { flipRecord(t, fs, 38) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
-			says: []string{"the log is damaged"},
+			says: []string{"the log is corrupt"},
 		},
 		"log and newest snapshot are corrupt": {
 			damage: func(fs vfs.FS) {
@@ -242,7 +242,7 @@ func cases(t testing.TB) map[string]struct {
 				writeAll(t, fs, testDir+"/notes.txt", []byte("x"))
 			},
 			verdict: OK, reached: complete,
-			says: []string{"unfinished; a server removes it", "moved aside earlier", "notes.txt: not a file of VegaDB"},
+			says: []string{"unfinished; a server removes it", "moved aside earlier", "notes.txt: not a VegaDB file"},
 		},
 	}
 }
@@ -404,7 +404,7 @@ func TestCheck_ReportsAMissingDirectory(t *testing.T) {
 	check(t, fs.MkdirAll(testDir))
 	r, err := Check(fs, testDir)
 	check(t, err)
-	if r.Verdict != OK || !strings.Contains(lines(&r), "has no data") {
+	if r.Verdict != OK || !strings.Contains(lines(&r), "contains no data") {
 		t.Errorf("want verdict OK and a remark that the directory has no data; report:\n%s", lines(&r))
 	}
 }

@@ -20,7 +20,7 @@ const maxTextBytes = 2 << 20
 
 var (
 	// ErrCorrupt means that a text file in the directory fails its checksum or cannot be parsed.
-	ErrCorrupt = errors.New("damaged")
+	ErrCorrupt = errors.New("corrupt")
 	// ErrNewerFormat means that the directory was written in a format that this version does not
 	// support.
 	ErrNewerFormat = errors.New("written in a newer format")

@@ -195,7 +195,7 @@ func ParseSimilar(filter string, v Vector, isRange bool, s *schema.Schema, optio
 		return nil, err
 	}
 	if len(q.Distances) > 0 {
-		return nil, resp.Err("the FILTER of VSIM cannot have KNN or yield a distance")
+		return nil, resp.Err("the FILTER of VSIM cannot use KNN or yield a distance")
 	}
 	if isRange {
 		near := &Node{Op: Near, Fields: []*schema.Field{v.Field}, Vector: &v}

@@ -40,7 +40,7 @@ func TestHybrid_HonorsOrRejectsEachOption(t *testing.T) {
 		"@v $q KNN 1 K":                                                "missing argument for K",
 		"@v $q COMBINE RRF 2 ALPHA 1":                                  "Unknown argument `ALPHA`",
 		"@v $q YIELD_SCORE_AS t":                                       "already exists",
-		"@v $q FILTER '*=>[KNN 1 @v $q]'":                              "cannot have KNN",
+		"@v $q FILTER '*=>[KNN 1 @v $q]'":                              "cannot use KNN",
 		"@v $q WITHCURSOR":                                             "not supported",
 	} {
 		line := "HYBRID SEARCH red VSIM " + options + ` PARAMS 2 q "\x00\x00\x80\x3f\x00\x00\x00\x00"`

@@ -165,9 +165,9 @@ func TestRecorder_ClusterChangesBecomeEvents(t *testing.T) {
 		{func() { c.Members[1].LastHeard = s.now.Add(-time.Minute) }, b + "is down"},
 		{func() { c.Members[1].State = "down" }, ""},
 		{func() { c.Members[1].State, c.Members[1].LastHeard = "active", s.now }, b + "is back"},
-		{func() { c.Members[1].State = "removed" }, b + "is removed"},
+		{func() { c.Members[1].State = "removed" }, b + "was removed"},
 		{func() { c.Members[1] = stats.Member{ID: nodeGone, Name: "db3", State: "draining"} }, "node db3 has joined"},
-		{func() { c.Members = c.Members[:1] }, "node db3 is removed"},
+		{func() { c.Members = c.Members[:1] }, "node db3 was removed"},
 	} {
 		s.now = s.now.Add(time.Second)
 		step.change()

@@ -88,7 +88,7 @@ var (
 	// ErrNotEmpty is returned if the folder contains files that do not belong to a backup.
 	ErrNotEmpty = errors.New("is not empty")
 	// ErrCorrupt is returned if part of the backup is missing or has been altered.
-	ErrCorrupt = errors.New("damaged")
+	ErrCorrupt = errors.New("corrupt")
 	// ErrNewer is returned if the backup uses a format version that is too new to read.
 	ErrNewer = errors.New("in a newer format")
 )

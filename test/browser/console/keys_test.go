@@ -107,7 +107,7 @@ func TestConsole_MemoryScanDrawsATreemapOfTheReadableKeys(t *testing.T) {
 	p.Resize(1280, 800)
 	// Both clicks happen before any reply can arrive.
 	p.Wait(`(b => b && (b.click(), b.click(), true))(document.querySelector('#memory .main'))`)
-	p.Wait(`/Incomplete.*cancelled/.test(document.querySelector('.scanned').textContent)`)
+	p.Wait(`/Incomplete.*canceled/.test(document.querySelector('.scanned').textContent)`)
 	press(p, "#memory", "Scan")
 	p.Wait(`document.querySelector('.scanned').textContent.includes('All 12,001 keys')`)
 	p.Wait(`document.querySelector('.treemap [title^=big]').clientWidth > 600`)

@@ -183,8 +183,8 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	if err := dir.Put(name, func(out io.Writer) error { return json.NewEncoder(out).Encode("damaged") }); err != nil {
 		t.Fatal(err)
 	}
-	expectError(t, w.archiveProblems(t), dir.Path(name)+" is damaged")
-	expectError(t, importError(), dir.Path(name)+" is damaged")
+	expectError(t, w.archiveProblems(t), dir.Path(name)+" is corrupt")
+	expectError(t, importError(), dir.Path(name)+" is corrupt")
 	if err := dir.Remove(name); err != nil {
 		t.Fatal(err)
 	}

@@ -257,7 +257,7 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 		_, err = f.ReadAt(make([]byte, 1), 0)
 		expectError(t, err, "replaced while it was read")
 		_, problems := verify(t, dir)
-		expectError(t, errors.Join(problems...), dir.Path(changed)+" is damaged")
+		expectError(t, errors.Join(problems...), dir.Path(changed)+" is corrupt")
 		expectError(t, errors.Join(problems...), dir.Path(missing)+" is missing")
 	})
 
