@@ -99,7 +99,8 @@ const usualDelay = 5 * time.Second
 func (p *Plan) Warning() string {
 	warning := p.lagWarning()
 	if p.past.archive != nil && p.past.archive.MissingReports {
-		return strings.TrimSpace("the archive lacks reports in progress/, so this state may lack the newest writes. " +
+		return strings.TrimSpace("the archive is missing reports in progress/, " +
+			"so this state may not include the latest writes. " +
 			"If the archive has ever forked, the state may also mix its timelines. " + warning)
 	}
 	return warning
